@@ -16,9 +16,11 @@ mod validate;
 use std::time::Duration;
 
 use crate::instance::process::mandate;
+use crate::instance::rejoin::worker;
 use crate::instance::upgrade::marker::awaits_database;
 use crate::instance::{Instance, reconnection};
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
+use crate::policy::rejoin::discard::Disposal;
 use crate::sys::Timing;
 use crate::types::{ExitCode, Failure, LogFormat, excerpt};
 pub use context::Outcome;
@@ -118,7 +120,9 @@ pub fn patience(environment: &Environment) -> Duration {
 pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
     let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, "rejoin");
-    crate::instance::rejoin::work(&request.parameters, &request.resource, ticket)
+    let discards = environment.get(worker::DISCARD) == Some(ticket.to_string().as_str());
+    let wish = if discards { Disposal::Discard } else { Disposal::KeepAside };
+    worker::work_with(&request.parameters, &request.resource, ticket, wish)
 }
 
 /// Has a standby connect to the primary of this new timeline. This is a separate process, which a notification starts.

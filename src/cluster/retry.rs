@@ -8,7 +8,7 @@ use super::table::REQUEST;
 use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::{Deadline, Program};
-use crate::types::{NodeName, Order};
+use crate::types::{NodeName, NodeOrder, Order};
 
 /// Leaves an order for a node's next failing start. `None` takes it back.
 ///
@@ -20,6 +20,16 @@ pub fn set_order(
     order: Option<&Order>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
+    set_node_order(cluster, node, order.map(NodeOrder::from).as_ref(), deadline)
+}
+
+/// [`set_order`] for any task.
+pub(crate) fn set_node_order(
+    cluster: &Cluster,
+    node: &NodeName,
+    order: Option<&NodeOrder>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
     complete(attributes::begin_setting(cluster, &REQUEST, order, Some(node)), deadline)
 }
 
@@ -28,6 +38,15 @@ pub fn set_order(
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn order(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Option<Order>, ClusterError> {
+    Ok(node_order(cluster, node, deadline)?.and_then(|order| order.as_released()))
+}
+
+/// [`order`] for any task.
+pub(crate) fn node_order(
+    cluster: &Cluster,
+    node: &NodeName,
+    deadline: Deadline,
+) -> Result<Option<NodeOrder>, ClusterError> {
     let orders = attributes::values(cluster, &REQUEST, deadline)?;
     Ok(orders.into_iter().find(|(holder, _)| holder == node).map(|(_, order)| order))
 }

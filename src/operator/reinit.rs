@@ -17,10 +17,12 @@ use crate::cluster::{reports, retry, state};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::condition::BEING_CLONED;
 use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::overview::own_commits::OwnCommits;
 use crate::policy::overview::pacemaker::{Member, Planned};
-use crate::policy::overview::reinit::{Permit, is_steady, judge};
+use crate::policy::overview::reinit::{Permit, is_steady, judge_with};
+use crate::policy::rejoin::discard::Disposal;
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{NodeName, NodeTask, Order, Reply, Task};
+use crate::types::{NodeName, NodeOrder, NodeTask, Reply};
 
 /// How long a node may take to reply.
 const REPLY: Duration = Duration::from_secs(VALID_FOR);
@@ -34,6 +36,9 @@ pub struct Arguments {
     /// Copy this standby instead of the primary
     #[arg(long, value_name = "NODE")]
     from: Option<String>,
+    /// Delete the old data first, for lack of space or on a mount point
+    #[arg(long, conflicts_with = "from")]
+    discard: bool,
     /// How long to follow the clone; it goes on after that
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
     wait: Duration,
@@ -48,6 +53,8 @@ struct Plan {
     target: Member,
     from: Option<NodeName>,
     permit: Permit,
+    /// What goes with the old data, if that is discarded.
+    loss: Option<OwnCommits>,
 }
 
 /// Plans, asks, plans again, gives the order, and follows the clone.
@@ -65,7 +72,7 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
         }
         course::begin_unasked()?;
         context.out.step(&format!("{} is being cloned already; following that", target.name));
-        return follow_to_end(&context, &target.name, None, arguments.wait);
+        return follow_to_end(&context, &target.name, None, arguments);
     }
     let first = plan(options, arguments)?;
     let (out, node) = (first.context.out, &first.target.name);
@@ -73,14 +80,21 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
     if first.permit.needs_release {
         change::warn_of_dependents(&first.context);
     }
-    let question = format!("Move the data directory of {node} aside, and copy that of {}?", first.source());
+    let question = match first.loss {
+        Some(loss) => {
+            let (tone, label) = if loss == OwnCommits::None { (Tone::Plain, "") } else { (Tone::Warning, "warn  ") };
+            out.labelled(tone, label, &loss.in_words(node, first.source()));
+            format!("Delete the data of {node} for good, and copy that of {}?", first.source())
+        }
+        None => format!("Move the data directory of {node} aside, and copy that of {}?", first.source()),
+    };
     course::begin(arguments.yes, &question, node.as_str())?;
 
     if is_steady(&first.target) {
         change::settled(&first.context)?;
     }
     let plan = plan(options, arguments)?;
-    if plan.permit != first.permit {
+    if plan.permit != first.permit || plan.loss != first.loss {
         return Err(Exit::Refused.because("the primary or the standbys have changed meanwhile; run the command again"));
     }
     course::refuse_if_interrupted()?;
@@ -89,14 +103,18 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
     }
     out.step(&format!("asking {node} to clone {}", plan.source()));
     plan.give_order().map_err(|error| plan.after_release(error))?;
-    follow_to_end(&plan.context, node, Some(plan.source().as_str()), arguments.wait)
+    follow_to_end(&plan.context, node, Some(plan.source().as_str()), arguments)
 }
 
-fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, wait: Duration) -> Outcome {
+fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, arguments: &Arguments) -> Outcome {
     // A clone may take hours, and the node's state tells other commands of it.
     course::give_up_turn();
-    follow(context, node, Deadline::after(wait))?;
-    context.out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", context.program()));
+    follow(context, node, Deadline::after(arguments.wait))?;
+    if arguments.discard {
+        context.out.step(&format!("{node} streams"));
+    } else {
+        context.out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", context.program()));
+    }
     context.json("reinit", json!({"node": node.as_str(), "from": source}));
     Ok(Exit::Done)
 }
@@ -106,11 +124,13 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
     let overview = context.overview(options.deadline(5))?;
     let target = named(&overview, &arguments.node)?.clone();
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
-    let permit = judge(&overview, &context.findings(&overview), &target).map_err(refused)?;
+    let disposal = if arguments.discard { Disposal::Discard } else { Disposal::KeepAside };
+    let permit = judge_with(&overview, &context.findings(&overview), &target, disposal).map_err(refused)?;
+    let loss = arguments.discard.then(|| OwnCommits::of(&overview, &target));
     if permit.needs_release && from.as_ref().is_some_and(|from| *from != permit.primary) {
         return Err(Exit::Refused.because("commits are synchronous, so only the primary is copied; leave out --from"));
     }
-    Ok(Plan { context, target, from, permit })
+    Ok(Plan { context, target, from, permit, loss })
 }
 
 impl Plan {
@@ -118,10 +138,14 @@ impl Plan {
         self.from.as_ref().unwrap_or(&self.permit.primary)
     }
 
+    fn task(&self) -> NodeTask {
+        if self.loss.is_some() { NodeTask::Discard } else { NodeTask::Clone(self.from.clone()) }
+    }
+
     /// Returns once the record counts on all its nodes but this one. That ends by itself if no clone follows.
     fn release(&self) -> Result<(), Error> {
         let (context, node, primary) = (&self.context, &self.target.name, &self.permit.primary);
-        change::check_order(context, node, NodeTask::Clone(None))?;
+        change::check_order(context, node, self.task())?;
         let mut others = context.glance()?.durable.claim.claim().map(|claim| claim.nodes.clone()).unwrap_or_default();
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
@@ -152,9 +176,9 @@ impl Plan {
         if !is_steady(&self.target) {
             self.refuse_harmful_start()?;
             self.context.out.step(&format!("the instance on {node} is down; having Pacemaker try another start"));
-            let order = Order { time: now().as_secs(), node: node.clone(), task: Task::Clone(self.from.clone()) };
+            let order = NodeOrder { time: now().as_secs(), node: node.clone(), task: self.task() };
             let reply = match self.order_at_start(&order) {
-                Ok(Some(Reply::Untimely(time))) => self.order_at_start(&Order { time, ..order }),
+                Ok(Some(Reply::Untimely(time))) => self.order_at_start(&NodeOrder { time, ..order }),
                 reply => reply,
             };
             // It would lapse by itself.
@@ -163,7 +187,7 @@ impl Plan {
                 return accept(node, reply);
             }
         }
-        change::order(&self.context, node, NodeTask::Clone(self.from.clone()), REPLY)
+        change::order(&self.context, node, self.task(), REPLY)
     }
 
     fn refuse_harmful_start(&self) -> Result<(), Error> {
@@ -183,9 +207,9 @@ impl Plan {
     }
 
     /// Returns `None` if the start has succeeded this time, and so has not read the order.
-    fn order_at_start(&self, order: &Order) -> Result<Option<Reply>, Error> {
+    fn order_at_start(&self, order: &NodeOrder) -> Result<Option<Reply>, Error> {
         let (Context { cluster, options, .. }, node) = (&self.context, &order.node);
-        retry::set_order(cluster, node, Some(order), options.deadline(5))?;
+        retry::set_node_order(cluster, node, Some(order), options.deadline(5))?;
         retry::clean_up(cluster, node, options.deadline(30))?;
         let (mut pace, patience) = (Pace::up_to(Duration::from_secs(1)), Deadline::after(REPLY));
         while pace.step(patience) {
@@ -196,8 +220,9 @@ impl Plan {
                 return Ok(reply.map(|(_, reply)| reply));
             }
         }
+        let or_older = if self.loss.is_some() { ", unless its pgbaton is too old for --discard" } else { "" };
         Err(Exit::CannotTell.because(format!(
-            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows why"
+            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows why{or_older}"
         )))
     }
 }

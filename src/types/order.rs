@@ -50,8 +50,8 @@ impl fmt::Display for Order {
     }
 }
 
-/// Any value of the parameter `request`: an [`Order`], `TIME reload NODE`, `TIME drain NODE SECONDS` or
-/// `TIME upgrade NODE STEP PLAN`.
+/// Any value of the parameter `request`: an [`Order`], `TIME discard NODE`, `TIME reload NODE`,
+/// `TIME drain NODE SECONDS` or `TIME upgrade NODE STEP PLAN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeOrder {
     pub time: u64,
@@ -66,6 +66,8 @@ pub(crate) enum NodeTask {
     Restart,
     RestartInPlace,
     Clone(Option<NodeName>),
+    /// Clone the primary, and give up the old data instead of keeping it aside.
+    Discard,
     Release(NodeName),
     /// Have the server read its configuration files and certificates again.
     Reload,
@@ -114,6 +116,7 @@ impl NodeOrder {
             ("restart", ["in-place"]) => NodeTask::RestartInPlace,
             ("clone", []) => NodeTask::Clone(None),
             ("clone", [source]) => NodeTask::Clone(Some(source.parse().ok()?)),
+            ("discard", []) => NodeTask::Discard,
             ("release", [standby]) => NodeTask::Release(standby.parse().ok()?),
             ("reload", []) => NodeTask::Reload,
             ("upgrade", [step, plan]) => NodeTask::Upgrade(UpgradeStep::parse(step)?, plan.parse().ok()?),
@@ -135,7 +138,7 @@ impl NodeOrder {
             NodeTask::RestartInPlace => Task::RestartInPlace,
             NodeTask::Clone(source) => Task::Clone(source),
             NodeTask::Release(standby) => Task::Release(standby),
-            NodeTask::Reload | NodeTask::Drain { .. } | NodeTask::Upgrade(..) => return None,
+            NodeTask::Discard | NodeTask::Reload | NodeTask::Drain { .. } | NodeTask::Upgrade(..) => return None,
         };
         Some(Order { time: self.time, node: self.node.clone(), task })
     }
@@ -161,6 +164,7 @@ impl fmt::Display for NodeOrder {
             NodeTask::RestartInPlace => write!(f, "{time} restart {node} in-place"),
             NodeTask::Clone(None) => write!(f, "{time} clone {node}"),
             NodeTask::Clone(Some(source)) => write!(f, "{time} clone {node} {source}"),
+            NodeTask::Discard => write!(f, "{time} discard {node}"),
             NodeTask::Release(standby) => write!(f, "{time} release {node} {standby}"),
             NodeTask::Reload => write!(f, "{time} reload {node}"),
             NodeTask::Upgrade(step, plan) => write!(f, "{time} upgrade {node} {} {plan}", step.word()),
@@ -192,7 +196,7 @@ mod tests {
         {
             assert_eq!(Order::parse(text).unwrap().to_string(), text);
         }
-        for text in ["7 reload srv1", "7 drain srv1 150"] {
+        for text in ["7 discard srv1", "7 reload srv1", "7 drain srv1 150"] {
             assert_eq!(NodeOrder::parse(text).unwrap().to_string(), text);
         }
         for text in ["", "restart srv1", "now restart srv1", "7 restart srv1 srv2", "7 stop srv1", "v2 7 clone srv1"] {

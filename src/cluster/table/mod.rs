@@ -28,7 +28,7 @@ use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::policy::upgrade::rollback::WayBack;
-use crate::types::{Ballot, Decision, Hold, Intent, Lsn, Order, Record, Score, Timeline};
+use crate::types::{Ballot, Decision, Hold, Intent, Lsn, NodeOrder, Record, Score, Timeline};
 
 attributes! {
     /// The last primary, and the history of its timeline.
@@ -324,7 +324,7 @@ attributes! {
     }
 
     /// An order for an instance that cannot start.
-    REQUEST: Order {
+    REQUEST: NodeOrder {
         name: Suffix("request"),
         place: Private,
         if_newer: Ignored,

@@ -119,7 +119,12 @@ impl Released {
         self.texts(&HEARD, "pgbaton-pgsql-heard", Private, &[heard]);
         self.texts(&HANDOVER, "pgbaton-pgsql-handover", Private, &["8 1795489931123"]);
         self.texts(&INTENT, "pgbaton-pgsql-intent", Private, &["8 2026-11-24T03:22:09Z root@srv3 kernel update"]);
-        self.texts(&REQUEST, "pgbaton-pgsql-request", Private, &["1795489931 clone srv1 srv2"]);
+        self.texts(
+            &REQUEST,
+            "pgbaton-pgsql-request",
+            Private,
+            &["1795489931 clone srv1 srv2", "1795489931 discard srv1"],
+        );
         let layout = r#"{"major":15,"bindir":"/b","pgdata":"/d","datadir":null,"start_opts":"","settings":""}"#;
         let plan =
             format!(r#"{{"id":7,"old":{layout},"new":{layout},"primary":"srv1","linker":null,"given":[["a","b"]]}}"#);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::row::Codec;
-use crate::types::{Ballot, Hold, Lsn, Order, Promotion, Record, Score, Timeline, from_hex};
+use crate::types::{Ballot, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
 
 macro_rules! as_displayed {
     ($($value:ty),*) => {$(
@@ -22,9 +22,9 @@ macro_rules! as_displayed {
 
 as_displayed!(Ballot, Hold, Lsn, Record, Score, String, Timeline);
 
-impl Codec for Order {
+impl Codec for NodeOrder {
     fn parse(text: &str) -> Option<Self> {
-        Order::parse(text)
+        NodeOrder::parse(text)
     }
 
     fn print(&self) -> String {

@@ -11,7 +11,7 @@ use super::paths::{entries, names};
 use crate::types::as_user;
 
 /// The prefix of the instance's own directory in a tablespace.
-fn version_prefix(data: &Path) -> String {
+pub(in crate::instance) fn version_prefix(data: &Path) -> String {
     let version = crate::instance::files::io::read_small(&data.join("PG_VERSION")).unwrap_or_default();
     format!("PG_{}_", version.trim())
 }

@@ -62,7 +62,7 @@ pub fn lack_of_space_to_promote(instance: &Instance, deadline: Deadline) -> Opti
 }
 
 /// The space that must remain free on the volume.
-const RESERVE: u64 = 64 << 20;
+pub(in crate::instance) const RESERVE: u64 = 64 << 20;
 
 /// Checks that `size` bytes fit in a directory, which need not exist yet.
 ///

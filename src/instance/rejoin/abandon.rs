@@ -109,6 +109,14 @@ fn set_marker_aside(data: &Path) -> io::Result<()> {
 }
 
 fn in_words(data: &Path, marker: &Marker) -> String {
+    if let Some(saved) = marker.own_files_of_discarded(data) {
+        return format!(
+            "abandoned; {} is half cloned and cannot be started, and its old data was discarded; the node's own \
+             files are in {}; put a copy of the database there, or empty it and set rejoin=clone",
+            data.display(),
+            saved.display()
+        );
+    }
     let data = data.display();
     let shown = |kept: Option<&PathBuf>| kept.map_or("nowhere".to_owned(), |kept| kept.display().to_string());
     let kept = shown(marker.kept.as_ref().or(marker.kept_before.as_ref()));

@@ -3,6 +3,7 @@
 //!
 //! The order: check that the primary accepts this node, check everything else that could fail, move the old directory
 //! aside, make the copy in staging directories ([`crate::instance::directories::staging`]), and move it into place once it is complete.
+//! On request the old data is discarded instead of being moved.
 
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -18,11 +19,11 @@ use super::marker::{Marker, Phase};
 use super::progress::Recorder;
 use super::source::Source;
 use super::space::{self, SIZE_OF_ALL};
-use super::{from_backup, transfer};
+use super::{discard, from_backup, transfer, trial};
 use crate::instance::Instance;
 use crate::instance::directories::kept::{self, SPARE, remove_oldest};
 use crate::instance::directories::lock::Lock;
-use crate::instance::directories::outside::{self, Move, Outside};
+use crate::instance::directories::outside::{self, Move, Outside, Places};
 use crate::instance::directories::paths::{self, resolve};
 use crate::instance::directories::staging::{self, Staging};
 use crate::instance::directories::{own_files, restored, tablespaces};
@@ -31,7 +32,9 @@ use crate::instance::files::{control, layout, settings, signal_file, volume};
 use crate::instance::upgrade::link;
 use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::instance::wal::unarchived;
+use crate::policy::rejoin::discard::{Disposal, disposal};
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
+use crate::policy::rejoin::plan::Plan;
 use crate::policy::rejoin::speed::Copied;
 use crate::policy::restore::{backup_time, expanded, unusable};
 use crate::policy::upgrade::plan::Method;
@@ -50,18 +53,27 @@ pub(super) struct Clone<'a> {
 
 impl Clone<'_> {
     /// Clones the instance, resuming from the marker's phase.
-    pub(super) fn run(&self, marker: &mut Marker) -> Result<Option<Hold>, String> {
-        self.refuse_if_somebody_filled(marker)?;
+    pub(super) fn run(&self, marker: &mut Marker, wish: Disposal) -> Result<Option<Hold>, String> {
+        let data = self.instance.data_directory();
+        if !discard::is_unfinished(data, marker) {
+            self.refuse_if_somebody_filled(marker)?;
+        }
         if !marker.whole {
             self.source.refuse_unless_it_serves(self.instance, &self.owner, marker)?;
             self.transfer()?;
         }
-        if marker.phase == Phase::Planned {
+        if disposal(wish, &Plan::from(&*marker).work) == Disposal::Discard {
+            let outside = self.check_discard(marker).map_err(|why| format!("nothing is discarded: {why}"))?;
+            discard::give_up(data, outside, marker)?;
+        } else if marker.phase == Phase::Planned {
             let kept = self.keep_aside(marker);
             if kept.is_err() {
-                *marker = marker.clone().without_unused_name(self.instance.data_directory());
+                *marker = marker.clone().without_unused_name(data);
             }
             kept?;
+        }
+        if discard::is_unfinished(data, marker) {
+            discard::finish(data, marker)?;
         }
         let mut hold = None;
         loop {
@@ -75,7 +87,10 @@ impl Clone<'_> {
                     }
                     staging.move_up(&staging.places[at])?;
                 }
-                Next::Done if marker.requested => return Ok(hold),
+                Next::Done if marker.requested => {
+                    discard::forget_own_files(data, marker);
+                    return Ok(hold);
+                }
                 Next::Done => {
                     self.remove_surplus(marker);
                     return Ok(hold);
@@ -95,6 +110,21 @@ impl Clone<'_> {
         }
     }
 
+    /// Checks all that can be known before the old data goes, and returns its external directories.
+    fn check_discard(&self, marker: &Marker) -> Result<Places, String> {
+        let data = self.instance.data_directory();
+        if !marker.touched {
+            tablespaces::refuse_missing_tablespace(data)?;
+        }
+        let planned = Marker { outside: outside::find(data)?, ..marker.clone() };
+        discard::refuse_what_cannot_go(data, &planned.outside)?;
+        self.refuse_new_places(&self.tablespaces(), &planned)?;
+        discard::require_space(data, &space::needs(data, &planned.outside, &|sql| self.ask(sql)))?;
+        trial::refuse_unless_it_sends(&self.source, self.instance, &self.owner, &self.transfer()?)
+            .map_err(|why| format!("{0} cannot be cloned: {why}; run pgbaton doctor on {0}", marker.primary))?;
+        Ok(planned.outside)
+    }
+
     /// Renames the old directory and its external directories. The marker records the new name first, so that an
     /// interruption between two steps loses nothing.
     fn keep_aside(&self, marker: &mut Marker) -> Result<(), String> {
@@ -108,11 +138,12 @@ impl Clone<'_> {
             }
             marker.kept = layout::is_in_use(&home).then(|| kept::new_name(&home, self.timeline(), Lsn(0)));
             marker.outside = outside::find(data)?;
+            let or_discard = |why| with_advice_to_discard(why, data, marker);
             if marker.kept.is_some() {
-                self.moving(marker, &home, "").refuse_what_cannot_be_moved()?;
+                self.moving(marker, &home, "").refuse_what_cannot_be_moved().map_err(or_discard)?;
             }
             self.refuse_new_places(&self.tablespaces(), marker)?;
-            self.make_space(marker, &before)?;
+            self.make_space(marker, &before).map_err(or_discard)?;
             marker.save(data)?;
         }
         let left = unarchived::count(&data.join("pg_wal"));
@@ -411,6 +442,14 @@ impl Clone<'_> {
             false => self.source.name_primary_as(theirs.as_ref(), node, copy),
         }
     }
+}
+
+/// Adds the way out to a refusal to keep the old data, if that could be discarded.
+fn with_advice_to_discard(why: String, data: &Path, marker: &Marker) -> String {
+    if marker.kept.is_none() || discard::refuse_what_cannot_go(data, &marker.outside).is_err() {
+        return why;
+    }
+    format!("{why}; or give up the old data with 'pgbaton reinit {} --discard'", marker.node)
 }
 
 /// The description of the old directory, for its `README.txt`.

@@ -32,6 +32,9 @@ fn first_version() -> u64 {
 /// Larger than any marker: it holds some reasons, a path, a history and some names.
 const LONGEST: u64 = 1 << 16;
 
+/// Follows the data directory's name in that of the directory which has the node's own files while its data is discarded.
+pub(super) const OWN_FILES: &str = ".own-files-";
+
 /// The kind of rejoin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Task {
@@ -284,6 +287,13 @@ impl Marker {
     #[must_use]
     pub(super) fn is_clone_that_made_way(&self) -> bool {
         self.task == Task::Clone && (self.phase == Phase::Kept || self.was_empty)
+    }
+
+    /// The kept directory, if the old data is discarded and that has only the node's own files.
+    #[must_use]
+    pub(super) fn own_files_of_discarded(&self, data: &Path) -> Option<&Path> {
+        let prefix = beside(data, OWN_FILES);
+        self.kept.as_deref().filter(|kept| kept.to_string_lossy().starts_with(&*prefix.to_string_lossy()))
     }
 
     /// The earlier rejoin that produced the directory, as long as this one has changed nothing: its server needs WAL

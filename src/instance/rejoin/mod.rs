@@ -7,6 +7,7 @@
 pub mod abandon;
 pub mod basebackup;
 mod complaints;
+mod discard;
 pub(crate) mod first_copy;
 pub(super) mod from_backup;
 pub mod hold;
@@ -21,6 +22,7 @@ mod space;
 pub mod supervisor;
 pub mod target_archive;
 mod transfer;
+mod trial;
 pub mod worker;
 
 pub use marker::{Found, Marker, Phase, Task};

@@ -170,6 +170,12 @@ pub fn start_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<
     launch::spawn_itself(instance, resource, &["rejoin", &ticket.to_string()], None)
 }
 
+/// Starts a worker that discards the old data instead of keeping it aside.
+pub(crate) fn start_discarding_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<(), LaunchError> {
+    let ticket = ticket.to_string();
+    launch::spawn_itself(instance, resource, &["rejoin", &ticket], Some((worker::DISCARD, &ticket)))
+}
+
 /// The kept directories that any user's process is using, for the marker of a worker that is about to start.
 #[must_use]
 pub fn kept_and_worked_in(instance: &Instance) -> Vec<PathBuf> {

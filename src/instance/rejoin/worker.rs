@@ -17,7 +17,9 @@ use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::wal::unarchived;
+use crate::parameters::Parameters;
 use crate::policy::rejoin::attempt::RewindError;
+use crate::policy::rejoin::discard::Disposal;
 use crate::sys::{Deadline, Pace, flush_log};
 use crate::types::Failure;
 
@@ -27,11 +29,19 @@ const SERVER_ENDS: Duration = Duration::from_secs(120);
 /// The ticket of a worker that archives what is set aside. A rejoin has a higher one.
 pub(super) const ARCHIVE: u64 = 0;
 
+/// The variable that has the worker's own ticket if it is to discard the old data.
+pub(crate) const DISCARD: &str = "PGBATON_DISCARD";
+
 /// Makes one attempt at the rejoin in the marker, if the ticket matches. The agent decides whether there is another.
 ///
 /// # Errors
 /// When the attempt fails; the marker has the reason too.
-pub fn work(parameters: &crate::parameters::Parameters, resource: &str, ticket: u64) -> Result<(), Failure> {
+pub fn work(parameters: &Parameters, resource: &str, ticket: u64) -> Result<(), Failure> {
+    work_with(parameters, resource, ticket, Disposal::KeepAside)
+}
+
+/// [`work`], with what an administrator wishes for the old data.
+pub(crate) fn work_with(parameters: &Parameters, resource: &str, ticket: u64, wish: Disposal) -> Result<(), Failure> {
     let instance = Instance::new(parameters, resource);
     instance.remarks.pass_to(|remark| log::warn!("{remark}"));
     let data = instance.data_directory();
@@ -45,7 +55,7 @@ pub fn work(parameters: &crate::parameters::Parameters, resource: &str, ticket: 
     let is_for_us = |marker: &Marker| has_work(marker.phase) && marker.ticket == ticket;
     let Some(mut marker) = Marker::read(data).map_err(failed)?.filter(is_for_us) else { return Ok(()) };
     marker.crowded = false;
-    let result = await_end_of_server(&instance).and_then(|()| attempt(&instance, &mut marker, &lock));
+    let result = await_end_of_server(&instance).and_then(|()| attempt(&instance, &mut marker, &lock, wish));
     match &result {
         Ok(_) => marker.phase = Phase::Done,
         Err(reason) => {
@@ -76,7 +86,7 @@ fn await_end_of_server(instance: &Instance) -> Result<(), String> {
 
 /// Rewinds, or clones if that is planned or replaces the rewind. Returns the hold on the source's WAL, which the
 /// instance still needs.
-fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, String> {
+fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock, wish: Disposal) -> Result<Option<Hold>, String> {
     marker.refuse_another(instance.data_directory())?;
     refuse_shared_volume(instance.data_directory())?;
     // Later on, the configuration may be the source's.
@@ -102,7 +112,7 @@ fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Opti
     put_configuration_back(instance, marker)?;
     take_over_from_upgrade(instance.data_directory(), marker)?;
     let (owner, source) = tools(instance, marker)?;
-    Clone { instance, owner, source, lock }.run(marker)
+    Clone { instance, owner, source, lock }.run(marker, wish)
 }
 
 /// The directory that an upgrade has left empty gets the node's own files and places, as if those had just been kept aside.

@@ -8,6 +8,7 @@ pub mod forecast;
 pub(crate) mod loss;
 pub(crate) mod moves;
 pub mod outlook;
+pub(crate) mod own_commits;
 pub mod pacemaker;
 pub mod reinit;
 #[cfg(test)]

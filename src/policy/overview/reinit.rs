@@ -9,6 +9,7 @@ use super::facts::Overview;
 use super::pacemaker::Member;
 use crate::policy::findings::gate::{self, Forbidden, Operation};
 use crate::policy::findings::views::Findings;
+use crate::policy::rejoin::discard::Disposal;
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, Role};
 
@@ -45,6 +46,16 @@ pub(crate) enum Refusal {
 
 /// Judges a new copy on `target`.
 pub(crate) fn judge(overview: &Overview, findings: &Findings, target: &Member) -> Result<Permit, Refusal> {
+    judge_with(overview, findings, target, Disposal::KeepAside)
+}
+
+/// The same, with what is to become of the old data. What a discard loses is for [`super::own_commits`] to say.
+pub(crate) fn judge_with(
+    overview: &Overview,
+    findings: &Findings,
+    target: &Member,
+    disposal: Disposal,
+) -> Result<Permit, Refusal> {
     let node = &target.name;
     if target.role == Some(Role::Primary) || overview.role(target) == Some(Role::Primary) {
         return Err(Refusal::IsPrimary(node.clone()));
@@ -57,6 +68,7 @@ pub(crate) fn judge(overview: &Overview, findings: &Findings, target: &Member) -
     gate::permit(findings, overview, Operation::Reinit(node))?;
     let warnings = match overview.streams(target) {
         true => going_without(overview, node, &primary)?,
+        false if disposal == Disposal::Discard => Vec::new(),
         false => {
             vec![format!("commits that only {node} has, if any, will be only in the directory that is kept aside")]
         }

@@ -3,6 +3,7 @@
 pub mod archive;
 pub mod aside;
 pub mod attempt;
+pub(crate) mod discard;
 pub mod marker;
 pub(crate) mod obstacles;
 pub mod placing;

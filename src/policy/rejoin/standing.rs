@@ -42,6 +42,9 @@ use std::fmt;
 use super::refusal::StartRefusal::AnotherCluster;
 use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 
+/// Other nodes look for these words in the reason of a failed start.
+pub(crate) const HAS_DIVERGED: &str = "it has diverged";
+
 /// The WAL of the local instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnWal {
@@ -99,7 +102,7 @@ impl fmt::Display for Divergence {
         let bytes = end.bytes_beyond(*fork);
         write!(
             f,
-            "it has diverged: the primary's timeline forked off at {fork}, and this instance went on to {end} on timeline {timeline}, {bytes} bytes further"
+            "{HAS_DIVERGED}: the primary's timeline forked off at {fork}, and this instance went on to {end} on timeline {timeline}, {bytes} bytes further"
         )
     }
 }
@@ -178,7 +181,7 @@ impl fmt::Display for Trouble {
             Trouble::Diverged(divergence, _) => divergence.fmt(f),
             Trouble::Wrote(timeline) => write!(
                 f,
-                "it has diverged: it was started without standby.signal, and accepted writes on another node's \
+                "{HAS_DIVERGED}: it was started without standby.signal, and accepted writes on another node's \
                  timeline {timeline}, which a rewind cannot undo"
             ),
             Trouble::TooFarBehind { end, oldest } => {

@@ -7,6 +7,7 @@ use crate::agent::context::Context;
 use crate::agent::steps::rejoin;
 use crate::instance::process::draining;
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
+use crate::policy::rejoin::discard::Disposal;
 use crate::sys::{ms_since_boot, now};
 use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role};
 
@@ -30,14 +31,16 @@ fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
     let reply = match &order.task {
         NodeTask::Restart => restart::run(cx, Role::Standby),
         NodeTask::RestartInPlace => restart::run(cx, Role::Primary),
-        NodeTask::Clone(source) => rejoin::requested::begin(cx, source.as_ref()),
+        NodeTask::Clone(source) => rejoin::requested::begin(cx, source.as_ref(), Disposal::KeepAside),
+        NodeTask::Discard => rejoin::requested::begin(cx, None, Disposal::Discard),
         NodeTask::Release(standby) => release(cx, standby),
         NodeTask::Reload => reload::run(cx),
         NodeTask::Drain { seconds } => drain(cx, *seconds),
         NodeTask::Upgrade(step, plan) => upgrade::run(cx, *step, *plan),
     };
     note_reply(cx, order, reply.clone());
-    reply == Reply::Done && matches!(order.task, NodeTask::Restart | NodeTask::RestartInPlace | NodeTask::Clone(_))
+    reply == Reply::Done
+        && matches!(order.task, NodeTask::Restart | NodeTask::RestartInPlace | NodeTask::Clone(_) | NodeTask::Discard)
 }
 
 /// The next monitors change the setting and the record.
@@ -66,7 +69,7 @@ fn take(cx: &Context, is_steady: bool) -> Option<NodeOrder> {
 /// has begun.
 pub(crate) fn clone_instead_of_failing(cx: &Context) -> bool {
     let left = rejoin::requested::left_for_start(cx);
-    let order = left.and_then(|order| admit(cx, NodeOrder::from(&order), cx.notes.load().requests.orders, true));
+    let order = left.and_then(|order| admit(cx, order, cx.notes.load().requests.orders, true));
     let has_begun = order.is_some_and(|order| {
         log::info!("the instance cannot be started");
         carry_out(cx, &order)

@@ -1,6 +1,6 @@
 //! A clone that an administrator has asked for.
 //!
-//! The worker gets one attempt to move the old directory aside. If it fails or is interrupted before that, the request
+//! The worker gets one attempt to move the old directory aside, or to give it up. If it fails or is interrupted before that, the request
 //! is over and the instance is treated as it was. From then on the clone is retried like any other.
 
 use std::time::Duration;
@@ -16,27 +16,28 @@ use crate::instance::rejoin::supervisor;
 use crate::policy::follow::address;
 use crate::policy::instance_state::InstanceState;
 use crate::policy::rejoin::attempt::{self, Attempt};
+use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::marker::Stage;
 use crate::policy::rejoin::plan::{OldDirectory, Plan, Purpose, Work};
 use crate::policy::rejoin::requested::{Facts, permit};
 use crate::policy::rejoin::shown::condition_of;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
-use crate::types::{Failure, NodeName, Order, Record, Recorded, Rejoin, Reply, Role, State, SyncMode, Task};
+use crate::types::{Failure, NodeName, NodeOrder, NodeTask, Record, Recorded, Rejoin, Reply, Role, State, SyncMode};
 
 /// How long the reply waits for the worker's checks of source and space. Pacemaker handles no failure meanwhile.
 const CHECKS: Duration = Duration::from_secs(5);
 
 /// The order to clone that waits for this node's failing start, if there is one.
-pub(crate) fn left_for_start(cx: &Context) -> Option<Order> {
+pub(crate) fn left_for_start(cx: &Context) -> Option<NodeOrder> {
     let cluster = cx.cluster();
-    let order = retry::order(cluster, cluster.given_name()?, cx.deadline().at_most(ONE_LOOK)).ok()?;
-    order.filter(|order| matches!(order.task, Task::Clone(_)))
+    let order = retry::node_order(cluster, cluster.given_name()?, cx.deadline().at_most(ONE_LOOK)).ok()?;
+    order.filter(|order| matches!(order.task, NodeTask::Clone(_) | NodeTask::Discard))
 }
 
 /// Stops the server and starts the worker, which copies `source` or else the primary.
-pub(crate) fn begin(cx: &Context, source: Option<&NodeName>) -> Reply {
-    match plan(cx, source).map(|plan| set_to_work(cx, &plan)) {
+pub(crate) fn begin(cx: &Context, source: Option<&NodeName>, wish: Disposal) -> Reply {
+    match plan(cx, source).map(|plan| set_to_work(cx, &plan, wish)) {
         Ok(Ok(())) => Reply::Done,
         Ok(Err(failure)) => Reply::Failed(failure.to_string()),
         Err(refusal) => Reply::Refused(refusal.to_string()),
@@ -137,12 +138,12 @@ fn take_over(cx: &Context, old: Plan, primary: &Record, standby: Option<String>)
 }
 
 /// The marker comes first: with it, a monitor that finds the server down starts it again instead of failing.
-fn set_to_work(cx: &Context, plan: &Plan) -> Result<(), Failure> {
+fn set_to_work(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     marker::write(cx, plan)?;
     if processes::is_running(cx.instance()) {
         stopping::stop_for_restart(cx)?;
     }
-    worker::start(cx, plan)?;
+    worker::start_with(cx, plan, wish)?;
     await_checks(cx)?;
     let condition = condition_of(plan);
     // Or the progress of an earlier clone would pass for this one's.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::instance::rejoin::{Marker, supervisor};
 use crate::policy::lifecycle::start::RETURN;
+use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::marker::Stage;
 use crate::policy::rejoin::plan::{Plan, Primary};
 use crate::policy::rejoin::shown::{activity_of, doing};
@@ -31,11 +32,19 @@ pub(super) enum Awaited {
 
 /// Starts the worker for this plan, without waiting for it.
 pub(super) fn start(cx: &Context, plan: &Plan) -> Result<(), Failure> {
+    start_with(cx, plan, Disposal::KeepAside)
+}
+
+/// The same, with what an administrator wishes for the old data.
+pub(super) fn start_with(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     // The worker removes old kept directories, and as the system user it cannot see who else works in one.
     let plan = Plan { worked_in: supervisor::kept_and_worked_in(cx.instance()), ..plan.clone() };
     // The ticket is in the marker before the worker exists, so an earlier worker that is slow to begin does nothing.
     let ticket = supervisor::new_ticket(cx.instance(), &Marker::from(&plan), cx.deadline())?;
-    let started = supervisor::start_worker(cx.instance(), &cx.request.resource, ticket);
+    let started = match wish {
+        Disposal::KeepAside => supervisor::start_worker(cx.instance(), &cx.request.resource, ticket),
+        Disposal::Discard => supervisor::start_discarding_worker(cx.instance(), &cx.request.resource, ticket),
+    };
     started.map_err(|e| Failure::generic(format!("cannot start the rejoin: {e}")))
 }
 

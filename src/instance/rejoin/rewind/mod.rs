@@ -17,7 +17,7 @@ mod context;
 mod preserve;
 mod program;
 mod recovery;
-mod source_files;
+pub(super) mod source_files;
 
 use std::io;
 use std::path::Path;

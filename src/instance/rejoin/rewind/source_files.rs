@@ -13,7 +13,9 @@ use crate::instance::directories::obstacles::{mounted_directories, of_mounted, r
 use crate::instance::directories::tree::{self, Follow};
 use crate::instance::files::data_directory;
 use crate::policy::rejoin::attempt::RewindError;
-use crate::policy::rejoin::obstacles::{Entry, Kind, NOT_COPIED, OPENS_EMPTY_FILES, is_in, to_rewind_from};
+use crate::policy::rejoin::obstacles::{
+    Entry, Kind, NOT_COPIED, OPENS_EMPTY_FILES, is_in, to_clone_from, to_rewind_from,
+};
 use crate::sys::Deadline;
 use crate::types::from_hex;
 
@@ -119,6 +121,30 @@ impl SourceFiles {
         }
         refuse_bulk(data, self.copied()).map_err(RewindError::ByHand)
     }
+}
+
+/// What the same listing shows against a clone. A role without the rights for a rewind sees nothing.
+pub(in crate::instance::rejoin) fn obstacle_to_clone(
+    ask: &dyn Fn(&str) -> Result<String, String>,
+    data: &Path,
+) -> Option<String> {
+    let listed = match ask(&listing()) {
+        Ok(listed) => listed,
+        // These are the operating system's words. The server's own refusal of a function begins in lower case.
+        Err(why) if why.contains("Permission denied") && !is_left_out_by_clone(&why, data) => return Some(why),
+        Err(_) => return None,
+    };
+    for bytes in listed.lines().filter_map(|line| from_hex(line.split_once('|')?.0)) {
+        let name = PathBuf::from(OsString::from_vec(bytes));
+        let Some(why) = to_clone_from(&Entry { name: &name, kind: Kind::File, is_readable: true, is_changeable: true })
+        else {
+            continue;
+        };
+        if !is_left_out_by_clone(&shown(&name), data) {
+            return Some(format!("{} {why}", shown(&name)));
+        }
+    }
+    None
 }
 
 /// Whether a message names a file in `pg_wal`, or behind what is a link on this node.
