@@ -16,6 +16,7 @@ mod empty_data_directory;
 mod encrypted;
 mod fencing;
 mod layouts;
+mod life_of_a_large_database;
 mod moving_in;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
@@ -407,6 +408,17 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("reinit_from_a_standby_when_wal_is_gone", operator::reinit::from_a_standby_when_wal_is_gone),
     scenario("reinit_of_a_synchronous_standby", operator::reinit::of_a_synchronous_standby),
     scenario("reinit_of_the_last_synchronous_standby", operator::reinit::of_the_last_synchronous_standby),
+    spoiling("reinit_discard_without_room", operator::large_copies::discard_without_room, Version::AtLeast("15")),
+    spoiling(
+        "reinit_discard_on_a_mount_point",
+        operator::large_copies::discard_on_a_mount_point,
+        Version::AtLeast("13"),
+    ),
+    scenario("reinit_discard_of_a_diverged_instance", operator::large_copies::discard_of_a_diverged_instance),
+    Scenario {
+        version: Version::AtLeast("15"),
+        ..scenario("reinit_limited_and_compressed", operator::large_copies::limited_and_compressed)
+    },
     scenario("broken_no_primary", operator::broken::no_primary),
     scenario("broken_nobody_may_be_promoted", operator::broken::nobody_may_be_promoted),
     scenario("accept_loss_of_a_primary_that_was_alone", operator::accept_loss::of_a_primary_that_was_alone),
@@ -657,6 +669,7 @@ pub(crate) const ALL: &[Scenario] = &[
     before_upgrade("major_upgrade_loses_the_primary", versions::major_rolled_back::after_loss_at_each_step),
     before_upgrade("major_upgrade_rolled_back", versions::major_rolled_back::with_the_primary),
     before_upgrade("major_upgrade_without_room", versions::major::without_room),
+    before_upgrade("life_of_a_large_database", life_of_a_large_database::life_of_a_large_database),
     before_upgrade("major_upgrade_cancelled", versions::major_interrupted::cancelled),
     before_upgrade("major_upgrade_killed", versions::major_interrupted::killed),
     before_upgrade("major_upgrade_with_power_cuts", versions::major_interrupted::with_power_cuts),
@@ -673,6 +686,10 @@ pub(crate) const ALL: &[Scenario] = &[
     on_bare_machines("moving_in_of_plain_servers", moving_in::of_plain_servers),
     on_bare_machines("moving_in_from_patroni", moving_in::from_patroni),
     on_bare_machines("moving_in_from_repmgr", moving_in::from_repmgr),
+    Scenario {
+        version: Version::AtLeast("15"),
+        ..on_bare_machines("create_slowly_and_from_a_backup", operator::large_copies::prepare_slowly_and_from_a_backup)
+    },
     on_bare_machines("create_with_crmsh", setup::create_with_crmsh),
     on_bare_machines("create_with_tls", encrypted::from_the_start),
     on_bare_machines("create_without_an_address", layouts::without_an_address),

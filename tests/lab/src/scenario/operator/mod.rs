@@ -12,6 +12,7 @@ pub(super) mod findings;
 pub(super) mod history;
 pub(super) mod ignoring;
 pub(super) mod interrupted;
+pub(super) mod large_copies;
 pub(super) mod monitoring;
 pub(super) mod pgbouncer;
 pub(super) mod prediction;
