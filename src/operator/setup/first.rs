@@ -66,7 +66,6 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
         runner.confirm(&question)?;
     }
     if let Some(manager) = &manager {
-        runner.confirm(&manager.question())?;
         manager.stop(runner)?;
     }
 
@@ -95,7 +94,7 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
 pub(super) fn warn_of_pending(runner: &Runner, settings: &[&str]) {
     if !settings.is_empty() {
         let settings = settings.join(", ");
-        runner.warn(&format!("a restart is pending for {settings}; after create, run pgbaton restart --pending"));
+        runner.warn(&format!("a restart is pending for {settings}; after create, run pgbaton restart"));
     }
 }
 

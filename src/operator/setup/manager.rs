@@ -28,11 +28,9 @@ pub(super) struct Manager {
 impl Manager {
     /// One whose unit runs, or would at the next boot.
     fn of(server: &Server) -> Result<Option<Self>, Error> {
-        let is_in_use = |unit: &String| {
-            unit::property(unit, "ActiveState") == "active" || unit::property(unit, "UnitFileState") == "enabled"
-        };
         if let Some(unit) = server.service().filter(|unit| unit.starts_with("patroni")) {
-            return Ok(is_in_use(&unit).then_some(Manager { kind: Kind::Patroni, unit }));
+            let is_in_use = is_active(&unit) || starts_at_boot(&unit);
+            return Ok(is_in_use.then_some(Manager { kind: Kind::Patroni, unit }));
         }
         let libraries = server.settings(&["shared_preload_libraries"]).unwrap_or_default();
         let (kind, pattern) = if libraries.values().any(|list| list.contains("repmgr")) {
@@ -42,18 +40,14 @@ impl Manager {
         } else {
             return Ok(None);
         };
-        let list = Program::new("systemctl").args([
-            "list-units",
-            "--plain",
-            "--no-legend",
-            "--type=service",
-            "--state=active",
-        ]);
-        let listed = list.arg(pattern).run(soon()).map_err(refused)?;
-        match listed.lines().filter_map(|line| line.split_whitespace().next()).collect::<Vec<_>>()[..] {
+        let (mut units, stopped): (Vec<_>, Vec<_>) = loaded(pattern)?.into_iter().partition(|unit| is_active(unit));
+        if units.is_empty() {
+            units = stopped.into_iter().filter(|unit| starts_at_boot(unit)).collect();
+        }
+        match &units[..] {
             [] => Ok(None),
-            [unit] => Ok(Some(Manager { kind, unit: unit.to_owned() })),
-            ref units => Err(refused(format!(
+            [unit] => Ok(Some(Manager { kind, unit: unit.clone() })),
+            units => Err(refused(format!(
                 "any of {} may manage {}; pause its cluster, and stop and disable that unit",
                 units.join(", "),
                 server.paths.data.display()
@@ -63,6 +57,9 @@ impl Manager {
 
     /// The manager, unless it could still fail over.
     pub(super) fn paused(server: &Server) -> Result<Option<Self>, Error> {
+        if !server.runs() {
+            return Self::check_absent(server).map(|()| None);
+        }
         let Some(manager) = Self::of(server)? else { return Ok(None) };
         let (is_paused, cure) = match manager.kind {
             Kind::Patroni => (is_patroni_paused(server)?, "patronictl pause --wait"),
@@ -87,14 +84,44 @@ impl Manager {
         }
     }
 
-    pub(super) fn question(&self) -> String {
-        format!("Stop {}, and leave the server running without it?", self.unit)
+    /// For a server that was found without `--pgdata` and does not run. Patroni's is often where no package looks.
+    pub(super) fn check_none_elsewhere(server: &Server) -> Result<(), Error> {
+        match loaded("patroni*")?.into_iter().find(|unit| is_active(unit)) {
+            Some(unit) => Err(refused(format!(
+                "{unit} runs here, but no server in {}; give --pgdata with the data directory that you mean",
+                server.paths.data.display()
+            ))),
+            None => Ok(()),
+        }
     }
 
-    /// In a pause it ends without stopping the server, and Patroni disarms its watchdog.
+    /// Asks first. In a pause it ends without stopping the server, and Patroni disarms its watchdog.
     pub(super) fn stop(&self, runner: &Runner) -> Result<(), Error> {
+        if self.kind == Kind::Patroni {
+            runner.warn(
+                "whatever asks Patroni for the primary, such as HAProxy or vip-manager, will find none; \
+                 route its clients to the present primary first, see pgbaton-moving-in(7)",
+            );
+        }
+        runner.confirm(&format!("Stop {}, and leave the server running without it?", self.unit))?;
         stop_unit(runner, &self.unit, "KillMode=process\n")
     }
+}
+
+/// systemd loads every unit that runs or is enabled.
+fn loaded(pattern: &str) -> Result<Vec<String>, Error> {
+    let list = Program::new("systemctl").args(["list-units", "--all", "--plain", "--no-legend", "--type=service"]);
+    let listed = list.arg(pattern).run(soon()).map_err(refused)?;
+    Ok(listed.lines().filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect())
+}
+
+fn is_active(unit: &str) -> bool {
+    unit::property(unit, "ActiveState") == "active"
+}
+
+/// `UnitFileState` would not tell for an init script, such as Debian's for `repmgrd`.
+fn starts_at_boot(unit: &str) -> bool {
+    !unit::property(unit, "WantedBy").is_empty()
 }
 
 fn is_patroni_paused(server: &Server) -> Result<bool, Error> {

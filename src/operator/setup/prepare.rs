@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use super::copy_command::{CopyCommand, DEFAULT_ROLE};
 use super::fetching::Fetching;
 use super::machine::{Machine, plain_name};
+use super::manager::Manager;
 use super::runner::{Consent, Runner};
 use super::server::{Location, Server};
 use super::source::{Login, Source};
@@ -84,6 +85,9 @@ fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error
     let Arguments { role, address, network, .. } = arguments;
     let (machine, password) = (Machine::check(arguments.name.as_ref())?, &secrets::REPLICATION.choose()?);
     let (server, own_networks) = (arguments.location.find()?, [OWN_NETWORKS.to_owned()]);
+    if !arguments.location.is_given() && !server.runs() {
+        Manager::check_none_elsewhere(&server)?;
+    }
     let (identity, networks) =
         (arguments.tls.stage(&server.owner)?, if network.is_empty() { &own_networks[..] } else { network });
     let wish = first::Wish { address: *address, networks, role, password, identity: identity.as_ref() };

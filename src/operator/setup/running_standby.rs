@@ -54,7 +54,6 @@ impl Adoption<'_> {
         let (manager, found, rules) = (Manager::paused(server)?, Found::asked(server, role)?, self.rules()?);
         first::warn_of_pending(runner, &found.needs_restart());
         if let Some(manager) = &manager {
-            runner.confirm(&manager.question())?;
             manager.stop(runner)?;
         }
 

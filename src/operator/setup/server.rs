@@ -42,6 +42,10 @@ impl Location {
         installation::installed(self.bindir.as_deref()).map_err(refused)
     }
 
+    pub(super) fn is_given(&self) -> bool {
+        self.pgdata.is_some()
+    }
+
     pub(super) fn find(&self) -> Result<Server, Error> {
         Server::at(installation::find(&self.installed()?, self.pgdata.as_deref()).map_err(refused)?)
     }
