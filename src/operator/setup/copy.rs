@@ -15,7 +15,7 @@ use super::runner::{Call, Runner, soon};
 use super::running_standby::Adoption;
 use super::server::{NODE_FILE, Server};
 use super::site;
-use super::source::{Description, Login, Source, dropping};
+use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::Identity;
 use crate::instance::files::control;
 use crate::instance::files::layout::{entries, is_name};
@@ -328,11 +328,7 @@ impl Plan<'_> {
             runner.run("put the copy in place", self.as_owner("mv").arg("-T").args([&self.unfinished(), data]))?;
         }
         self.outside().chain([data.as_path()]).try_for_each(|directory| machine::restore_labels(runner, directory))?;
-        let rename = format!(
-            "SELECT pg_copy_physical_replication_slot('{copying}', '{joining}')\n    \
-             WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{joining}');\n{}",
-            dropping(&self.slots[..1])
-        );
+        let rename = finishing(copying, joining);
         runner.run(&format!("tell {} that the copy is finished", source.login.host), source.psql().input(&rename))?;
         // It feeds the other copies of its site.
         if self.wish.site_address.is_some() { site::start_leading(runner, server) } else { Ok(()) }

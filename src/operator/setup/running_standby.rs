@@ -12,16 +12,19 @@ use super::machine::Machine;
 use super::manager::Manager;
 use super::runner::{Runner, soon};
 use super::server::Server;
-use super::source::{Description, Login, Source, dropping};
+use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::Identity;
 use crate::instance::prepared::tls_directory;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::setup::admission::own_beginnings;
-use crate::policy::setup::configuration::{Encryption, joining_slot};
+use crate::policy::setup::configuration::{Encryption, copying_slot, joining_slot};
 use crate::types::{Conninfo, quoted};
 
 const UPSTREAM: [&str; 2] = ["primary_conninfo", "primary_slot_name"];
+
+/// Bytes of WAL that are replayed within seconds.
+const LONGEST_BACKLOG: u64 = 64 << 20;
 
 /// How the standby streams so far.
 struct Stream {
@@ -50,6 +53,7 @@ impl Adoption<'_> {
         server.check_unit()?;
         first::check_files(server)?;
         let stream = self.check_belongs()?;
+        self.check_replay()?;
         self.check_commits(&stream)?;
         let (manager, found, rules) = (Manager::paused(server)?, Found::asked(server, role)?, self.rules()?);
         first::warn_of_pending(runner, &found.needs_restart());
@@ -70,6 +74,9 @@ impl Adoption<'_> {
         )?;
         runner.in_one_piece(|| self.switch(runner, &stream, &rules, &conninfo))?;
         server.release(runner)?;
+        let finished = finishing(&copying_slot(&machine.name), &joining_slot(&machine.name));
+        runner
+            .run(&format!("tell {} that the standby is adopted", source.login.host), source.psql().input(&finished))?;
         let slots = server.query(
             "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE NOT active AND slot_type = 'physical'",
         )?;
@@ -137,6 +144,21 @@ impl Adoption<'_> {
         Ok(!self.source.query(&sql)?.trim().is_empty())
     }
 
+    /// PostgreSQL reconnects only once it has replayed the WAL that it has, and confirms no commit until then.
+    fn check_replay(&self) -> Result<(), Error> {
+        let holds = |condition: &str| Ok::<_, Error>(self.server.query(&format!("SELECT {condition}"))? == "t");
+        let why = if holds("pg_is_wal_replay_paused()")? {
+            "its replay is paused; run SELECT pg_wal_replay_resume()"
+        } else if holds("current_setting('recovery_min_apply_delay') <> '0'")? {
+            "it has a recovery_min_apply_delay; set that to 0 until create has ended"
+        } else if holds(&format!("pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > {LONGEST_BACKLOG}"))? {
+            "it has much WAL to replay; try again when it has caught up"
+        } else {
+            return Ok(());
+        };
+        Err(refused(format!("the standby would not reconnect in time, because {why}")))
+    }
+
     fn check_commits(&self, stream: &Stream) -> Result<(), Error> {
         let (text, node) = (self.source.query("SHOW synchronous_standby_names")?, self.machine.name.as_str());
         match OwnSetting::parse(text.trim()) {
@@ -171,11 +193,13 @@ impl Adoption<'_> {
     /// Commits that depend on this standby wait while it reconnects, so they never have fewer copies.
     fn switch(&self, runner: &Runner, before: &Stream, rules: &str, conninfo: &Conninfo) -> Result<(), Error> {
         let (Adoption { machine, source, server, .. }, Login { host, port, role, .. }) = (self, self.source.login);
-        let slot = joining_slot(&machine.name);
-        let retain = format!(
-            "{}SELECT pg_create_physical_replication_slot('{slot}', true);\n",
-            dropping(std::slice::from_ref(&slot))
-        );
+        let slots = [copying_slot(&machine.name), joining_slot(&machine.name)];
+        let (slot, former) = (&slots[0], quoted(&before.slot));
+        // A new slot begins at the last checkpoint, which a standby that lags has not reached.
+        let retain = match before.slot.is_empty() {
+            true => format!("{}SELECT pg_create_physical_replication_slot('{slot}', true);\n", dropping(&slots)),
+            false => format!("{}SELECT pg_copy_physical_replication_slot({former}, '{slot}');\n", dropping(&slots)),
+        };
         runner.run(&format!("have {host} retain WAL in the slot {slot}"), source.psql().input(&retain))?;
         let encryption = match self.identity {
             Some(_) => Encryption::Verified {
@@ -200,6 +224,7 @@ impl Adoption<'_> {
                 )
             };
             runner.run("let it stream as before", server.psql().secret_input(Some(&before.conninfo), back))?;
+            runner.run(&format!("drop the slot {slot}"), source.psql().input(&dropping(&slots)))?;
             return Err(Exit::Attention.because(error.message));
         }
         if before.slot.is_empty() {

@@ -173,6 +173,15 @@ impl Login<'_> {
     }
 }
 
+/// Renames the slot, which tells `create` and `node add` that its node is ready.
+pub(super) fn finishing(copying: &str, joining: &str) -> String {
+    format!(
+        "SELECT pg_copy_physical_replication_slot('{copying}', '{joining}')\n    \
+         WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{joining}');\n{}",
+        dropping(&[copying.to_owned()])
+    )
+}
+
 /// Drops these slots, if they exist.
 pub(super) fn dropping(slots: &[String]) -> String {
     format!("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots\n    WHERE {};\n", named(slots))

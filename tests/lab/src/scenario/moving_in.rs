@@ -140,6 +140,9 @@ pub(super) fn of_plain_servers(lab: &Lab) -> Verdict {
     demand(lab.sql("srv3", "select pg_postmaster_start_time()")? == stranger, "the refused standby was touched")?;
     everywhere(&only(lab, &["srv3"]), BY_HAND)?;
     await_standbys(lab, "repmgr")?;
+    lab.sql("srv3", "select pg_wal_replay_pause()")?;
+    says(lab, "srv3", FROM, 107, &["its replay is paused"])?;
+    lab.sql("srv3", "select pg_wal_replay_resume()")?;
 
     undisturbed(lab, || {
         let (prepare, _) = steps.rsplit_once("\n\n").unwrap_or_default();
