@@ -69,14 +69,16 @@ pub(super) fn prepare(
         .find(|it| it.config == copy.primary.config || it.data == copy.primary.data);
     let old = Server::at(known.unwrap_or_else(|| copy.server.paths.clone()))?;
     if wish.site_address.is_none() && old.is_standby() && old.runs() {
-        copy.check_tls(machine)?;
+        // A configuration outside the data directory stays its own, with the files that it names.
+        let keeps_configuration = !copy.primary.config.starts_with(&copy.primary.data);
+        copy.check_tls(machine, keeps_configuration)?;
         let Plan { primary, conninfo, .. } = &copy;
         return Adoption { machine, source, primary, server: &old, conninfo, identity: wish.identity }
             .carry_out(runner);
     }
     let is_done = copy.is_done();
     copy.check(&old, is_done)?;
-    copy.check_tls(machine)?;
+    copy.check_tls(machine, false)?;
     let files = if copy.primary.offers_files { source.files()? } else { Vec::new() };
     if !is_done {
         copy.check_room()?;
@@ -154,7 +156,7 @@ impl Plan<'_> {
     }
 
     /// A file that the server cannot use would show only when the primary has stopped.
-    fn check_tls(&self, machine: &Machine) -> Result<(), Error> {
+    fn check_tls(&self, machine: &Machine, keeps_configuration: bool) -> Result<(), Error> {
         let (Login { host, port, .. }, Description { data, tls_files, major, .. }) = (self.source.login, &self.primary);
         let directory = tls_directory(self.server.owner.home(), port);
         if let Some(identity) = self.wish.identity {
@@ -165,7 +167,8 @@ impl Plan<'_> {
             identity.check_names(&machine.name, address, *major)?;
         }
         let of_conninfo = ["sslrootcert", "sslcert", "sslkey"].iter().filter_map(|key| self.conninfo.get(key));
-        let files = tls_files.iter().map(PathBuf::as_path).chain(of_conninfo.map(Path::new));
+        let of_server = if keeps_configuration { &[] } else { &tls_files[..] };
+        let files = of_server.iter().map(PathBuf::as_path).chain(of_conninfo.map(Path::new));
         for file in files.filter(|it| it.is_absolute() && !it.starts_with(data)) {
             let problem = match file.metadata() {
                 _ if file.starts_with(&directory) && self.wish.identity.is_some() => continue,
