@@ -24,6 +24,7 @@ use crate::cluster::xml::Element;
 use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
+use crate::policy::listening;
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
 use crate::types::{Conninfo, NodeName, listed};
@@ -143,6 +144,9 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
             Layout::NoAddress => format!("host={} target_session_attrs=read-write", listed(nodes, ",")),
             Layout::Site(ours, theirs) => format!("host={ours},{theirs} target_session_attrs=read-write"),
         };
+        if !first.listens_at_address()? {
+            runner.warn(&format!("the servers do not listen at {hosts} yet; run pgbaton restart before clients move"));
+        }
         Ok(format!("The cluster runs, and clients connect to {hosts}. Next, on every node: pgbaton doctor"))
     })
 }
@@ -197,6 +201,12 @@ impl First {
             return Ok(Vec::new());
         }
         takeover::streaming(&self.server, self.conninfo.get("user").unwrap_or_default(), nodes)
+    }
+
+    /// An adopted server has the `listen_addresses` with which it was started.
+    fn listens_at_address(&self) -> Result<bool, Error> {
+        let Some(address) = self.layout.address().filter(|_| self.server.runs()) else { return Ok(true) };
+        Ok(listening::lack(&self.server.query("SHOW listen_addresses")?, &[address], false).is_none())
     }
 
     fn other_site(&self) -> Option<Other<'_>> {
@@ -266,15 +276,17 @@ fn go_on(
 }
 
 fn parameters(
-    First { server, layout, .. }: &First,
+    first: &First,
     (sync, has_standbys): (&str, bool),
     Shared { mut settings, hba }: Shared,
 ) -> Result<Vec<(&'static str, String)>, Error> {
+    let First { server, layout, .. } = first;
     // Adopted standbys name the primary, since the address does not exist yet.
-    let follow = if has_standbys && matches!(layout, Layout::Address(_)) { "promoted" } else { "" };
+    let needs_name = has_standbys || !first.listens_at_address()?;
+    let follow = if needs_name && matches!(layout, Layout::Address(_)) { "promoted" } else { "" };
     let count = if has_standbys { takeover::synchronous_standbys(server)?.max(1) } else { 1 };
     // Without an address to lose, a server that restarts by itself would show commits that no standby has.
-    if sync != "off" && (has_standbys || !matches!(layout, Layout::Address(_))) {
+    if sync != "off" && (needs_name || !matches!(layout, Layout::Address(_))) {
         settings.set("restart_after_crash=off").map_err(refused)?;
     }
     let (host, port) = server.socket();
@@ -388,6 +400,7 @@ impl<'a> Plan<'a> {
         database.constraints.extend(others().map(|node| joining_ban(&format!("{resource}-clone"), node)));
         database.check_ids(&cib)?;
         if adopts {
+            takeover::confirm_copies(runner, server, first.streaming(nodes)?.len())?;
             database.resources[0] = takeover::paused(&database.resources[0], resource);
         } else if server.paths.has_user_data() && !follows {
             runner.confirm("Stop the server, for Pacemaker to start it? Its clients lose their connections.")?;

@@ -40,6 +40,17 @@ pub(super) fn synchronous_standbys(server: &Server) -> Result<usize, Error> {
     Ok(OwnSetting::parse(&server.query("SHOW synchronous_standby_names")?).map_or(0, |setting| setting.count))
 }
 
+/// The agent keeps only synchronous standbys that are nodes.
+pub(super) fn confirm_copies(runner: &Runner, server: &Server, streaming: usize) -> Result<(), Error> {
+    let count = synchronous_standbys(server)?;
+    if count <= streaming {
+        return Ok(());
+    }
+    runner.confirm(&format!(
+        "Commits wait for more standbys ({count}) than nodes stream ({streaming}). Let them go on with fewer copies?"
+    ))
+}
+
 pub(super) fn paused(clone: &Element, resource: &str) -> Element {
     let definition =
         Definition { resource: resource.to_owned(), clone: clone.get("id").to_owned(), ..Definition::default() };
