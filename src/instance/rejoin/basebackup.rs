@@ -119,7 +119,7 @@ impl Clone<'_> {
         let planned = Marker { outside: outside::find(data)?, ..marker.clone() };
         discard::refuse_what_cannot_go(data, &planned.outside)?;
         self.refuse_new_places(&self.tablespaces(), &planned)?;
-        discard::require_space(data, &space::needs(data, &planned.outside, &|sql| self.ask(sql)))?;
+        discard::require_space(data, &space::exact_needs(data, &planned.outside, &|sql| self.ask(sql))?)?;
         trial::refuse_unless_it_sends(&self.source, self.instance, &self.owner, &self.transfer()?)
             .map_err(|why| format!("{0} cannot be cloned: {why}; run pgbaton doctor on {0}", marker.primary))?;
         Ok(planned.outside)

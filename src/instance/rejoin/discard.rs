@@ -78,9 +78,13 @@ fn foreign_entry(data: &Path, outside: &Places) -> Option<PathBuf> {
 pub(super) fn require_space(data: &Path, needs: &[(PathBuf, u64)]) -> Result<(), String> {
     let own = own_files::list(data)?;
     let of_own: u64 = own.iter().filter_map(|name| fs::symlink_metadata(data.join(name)).ok()).map(|it| it.len()).sum();
-    for (place, bytes) in needs {
-        let needed = bytes + RESERVE + if place == data { of_own } else { 0 };
-        let free = free_space(place)? + freed_by(place);
+    let volume = |place: &Path| fs::metadata(place).map(|found| found.dev()).ok();
+    for (place, _) in needs {
+        let (mut free, mut needed) = (free_space(place)?, RESERVE);
+        for (sharing, bytes) in needs.iter().filter(|(other, _)| volume(other) == volume(place)) {
+            needed += bytes + if sharing == data { of_own } else { 0 };
+            free += freed_by(sharing);
+        }
         if free < needed {
             let (place, free, needed) = (place.display(), size(free), size(needed));
             return Err(format!("{place} would have {free} free without the old data, and needs {needed}; enlarge it"));

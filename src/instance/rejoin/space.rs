@@ -15,9 +15,38 @@ pub(super) fn needs(
     outside: &Places,
     ask: &dyn Fn(&str) -> Result<String, String>,
 ) -> Vec<(PathBuf, u64)> {
-    let size = |sql: &str, place: &Path| {
+    sizes(data, outside, ask)
+        .into_iter()
+        .map(|(place, size)| (place, size.unwrap_or_else(|(_, local)| local)))
+        .collect()
+}
+
+/// The same without estimates, which say nothing about a source that has outgrown this node.
+pub(super) fn exact_needs(
+    data: &Path,
+    outside: &Places,
+    ask: &dyn Fn(&str) -> Result<String, String>,
+) -> Result<Vec<(PathBuf, u64)>, String> {
+    let mut needs = Vec::new();
+    for (place, size) in sizes(data, outside, ask) {
+        let size = size.map_err(|(why, _)| {
+            format!(
+                "the size of the copy is unknown: {why}; grant pg_monitor to the replication role, and let it log in"
+            )
+        })?;
+        needs.push((place, size));
+    }
+    Ok(needs)
+}
+
+/// The size on the source, or else the reason and the local size.
+type Size = Result<u64, (String, u64)>;
+
+fn sizes(data: &Path, outside: &Places, ask: &dyn Fn(&str) -> Result<String, String>) -> Vec<(PathBuf, Size)> {
+    let size = |sql: &str, place: &Path| match ask(sql) {
         // An empty answer means that it no longer exists on the source.
-        ask(sql).map_or_else(|_| size_of(place), |size| size.parse().unwrap_or(0))
+        Ok(size) => Ok(size.parse().unwrap_or(0)),
+        Err(why) => Err((why, size_of(place))),
     };
     let spaces: Vec<_> = outside.0.iter().filter_map(|at| Some((at.tablespace()?, &at.place))).collect();
     // A tablespace that the source has dropped takes no space.
