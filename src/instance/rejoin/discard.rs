@@ -71,7 +71,17 @@ fn foreign_entry(data: &Path, outside: &Places) -> Option<PathBuf> {
             return Some(space.place.join(name));
         }
     }
-    foreign_in_wal(data).find(|path| !is_cache(path) && !path.ends_with(LOST_AND_FOUND))
+    // A linked pg_wal may be the top of a volume that also holds a dump.
+    let files = entries(&data.join("pg_wal")).into_iter().filter(|path| path.is_file() && !is_of_wal(path));
+    foreign_in_wal(data).chain(files).find(|path| !is_cache(path) && !path.ends_with(LOST_AND_FOUND))
+}
+
+/// Whether PostgreSQL gives such a name to a file in `pg_wal`. Most begin with a timeline ID.
+fn is_of_wal(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let stem = name.split('.').next().unwrap_or_default();
+    let has_timeline = [8, 24].contains(&stem.len()) && stem.bytes().all(|byte| byte.is_ascii_hexdigit());
+    has_timeline || ["xlogtemp", "RECOVERYXLOG", "RECOVERYHISTORY"].contains(&stem)
 }
 
 /// Refuses a copy that would not fit even without the old data. `needs` has the bytes of each place.
@@ -227,8 +237,8 @@ mod tests {
     /// An instance with linked WAL, which is given up and still whole.
     fn given_up(root: &Path) -> (PathBuf, Marker) {
         let data = root.join("main");
-        for file in ["main/PG_VERSION", "main/global/pg_control", "main/base/5/1259", "main/server.key", "wal/segment"]
-        {
+        let segment = "wal/000000010000000000000001";
+        for file in ["main/PG_VERSION", "main/global/pg_control", "main/base/5/1259", "main/server.key", segment] {
             fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
             fs::write(root.join(file), "15").unwrap();
         }
@@ -236,6 +246,9 @@ mod tests {
         let mut marker =
             Marker::new(Task::Clone, &Trouble::Wrote(Timeline(1)), Rejoin::None, &"srv3".parse().unwrap(), 3);
         let outside = outside::find(&data).unwrap();
+        fs::write(root.join("wal/shop.dump"), "").unwrap();
+        assert!(refuse_what_cannot_go(&data, &outside).unwrap_err().contains("shop.dump does not belong"));
+        fs::remove_file(root.join("wal/shop.dump")).unwrap();
         refuse_what_cannot_go(&data, &outside).unwrap();
         give_up(&data, outside, &mut marker).unwrap();
         // As the agent hands it on to the next attempt.
