@@ -1,7 +1,7 @@
 //! The agent's side of a rejoin: planning it, starting and terminating the worker, and reading its progress.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -13,6 +13,7 @@ use crate::instance::directories::{kept, lock};
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::data_directory;
 use crate::instance::files::layout::{self, identity};
+use crate::instance::files::volume::free_space;
 use crate::instance::process::launch::{self, LaunchError};
 use crate::policy::rejoin::attempt::pause_after;
 use crate::policy::rejoin::marker::Stage;
@@ -103,12 +104,16 @@ pub(crate) fn pause_is_over(instance: &Instance, failures: u32) -> bool {
 pub fn plan_rejoin(instance: &Instance, marker: Marker, deadline: Deadline) -> Result<(), Failure> {
     let data = instance.data_directory().to_owned();
     let parent = data.parent().unwrap_or(&data).display().to_string();
+    let is_full = free_space(Path::new(&parent)).is_ok_and(|free| free == 0);
     let plan = move || {
         let planned_for = marker.planned_for.clone().or_else(|| identity(&data));
         Marker { planned_for, ..marker }.write(&data)
     };
     let written = as_owner::run(instance, plan, deadline);
     written.map_err(|error| {
+        if is_full {
+            return Failure::generic(format!("{parent} is full: {error}; free a few MB, but delete nothing in pg_wal"));
+        }
         Failure::generic(format!(
             "cannot write beside the data directory: {error}; files are kept aside there, and the system user may \
              not write in {parent}: move the data directory into a directory that this user owns"

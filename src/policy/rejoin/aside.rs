@@ -142,7 +142,7 @@ pub fn refusal(site: &Site) -> Option<String> {
             format!("has {foreign} in it, which does not belong to this instance; move that away")
         }
         Site { is_mount_point: true, .. } => {
-            "is a mount point or has one in it, and cannot be renamed; use directories below the mount points, and links to them".to_owned()
+            "is a mount point or has one in it, and cannot be renamed; use directories below the mount points, and links to them, or pgbaton reinit --discard".to_owned()
         }
         Site { closed_parent: Some(parent), .. } => {
             format!("cannot be renamed: the system user may not write in {parent}; move it into a directory that this \
