@@ -70,6 +70,9 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
         if arguments.from.is_some() {
             return Err(refused(format!("{} is being cloned already; leave out --from to follow that", target.name)));
         }
+        if arguments.discard {
+            context.out.labelled(Tone::Warning, "warn  ", "--discard has no effect on a clone that has begun");
+        }
         course::begin_unasked()?;
         context.out.step(&format!("{} is being cloned already; following that", target.name));
         return follow_to_end(&context, &target.name, None, arguments);
@@ -110,7 +113,8 @@ fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, argum
     // A clone may take hours, and the node's state tells other commands of it.
     course::give_up_turn();
     follow(context, node, Deadline::after(arguments.wait))?;
-    if arguments.discard {
+    let has_discarded = arguments.discard && source.is_some();
+    if has_discarded {
         context.out.step(&format!("{node} streams"));
     } else {
         context.out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", context.program()));

@@ -6,7 +6,8 @@
 //! | the clone | the old data |
 //! |---|---|
 //! | is requested so, and has moved nothing yet | is discarded, be it an instance or half rewound |
-//! | has begun to move it aside, or there is none | is dealt with as by any other clone |
+//! | has begun to move it aside | stays, and the request is refused |
+//! | has none | |
 //!
 //! The marker says "copying" before the first file goes, so from then on the directory neither votes nor is started. A
 //! later attempt finishes the removal, unless the directory is no longer the one that was given up.
@@ -31,6 +32,12 @@ pub(crate) fn disposal(wish: Disposal, work: &Work) -> Disposal {
         }) => wish,
         Work::Clone(_) | Work::Rewind(_) | Work::AwaitPrimary => Disposal::KeepAside,
     }
+}
+
+/// Whether the clone has begun to keep old data aside.
+pub(crate) fn is_aside(work: &Work) -> bool {
+    let Work::Clone(Cloning { old, step, .. }) = work else { return false };
+    *step != CloneStep::Planned && matches!(old, OldDirectory::Instance | OldDirectory::HalfRewound(_))
 }
 
 /// What is found where a removal is to go on.

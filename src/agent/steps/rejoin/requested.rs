@@ -16,7 +16,7 @@ use crate::instance::rejoin::supervisor;
 use crate::policy::follow::address;
 use crate::policy::instance_state::InstanceState;
 use crate::policy::rejoin::attempt::{self, Attempt};
-use crate::policy::rejoin::discard::Disposal;
+use crate::policy::rejoin::discard::{Disposal, is_aside};
 use crate::policy::rejoin::marker::Stage;
 use crate::policy::rejoin::plan::{OldDirectory, Plan, Purpose, Work};
 use crate::policy::rejoin::requested::{Facts, permit};
@@ -37,7 +37,15 @@ pub(crate) fn left_for_start(cx: &Context) -> Option<NodeOrder> {
 
 /// Stops the server and starts the worker, which copies `source` or else the primary.
 pub(crate) fn begin(cx: &Context, source: Option<&NodeName>, wish: Disposal) -> Reply {
-    match plan(cx, source).map(|plan| set_to_work(cx, &plan, wish)) {
+    let planned = plan(cx, source).and_then(|plan| {
+        if wish == Disposal::Discard && is_aside(&plan.work) {
+            return Err(Failure::generic(
+                "a clone has kept the old data aside already; to remove that, abandon the rejoin, see pgbaton-rejoin(7)",
+            ));
+        }
+        Ok(plan)
+    });
+    match planned.map(|plan| set_to_work(cx, &plan, wish)) {
         Ok(Ok(())) => Reply::Done,
         Ok(Err(failure)) => Reply::Failed(failure.to_string()),
         Err(refusal) => Reply::Refused(refusal.to_string()),
