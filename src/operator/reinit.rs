@@ -130,11 +130,20 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
     let disposal = if arguments.discard { Disposal::Discard } else { Disposal::KeepAside };
     let permit = judge_with(&overview, &context.findings(&overview), &target, disposal).map_err(refused)?;
-    let loss = arguments.discard.then(|| OwnCommits::of(&overview, &target));
+    let loss = arguments.discard.then(|| OwnCommits::of(&overview, &target, &present_reason(&context, &target)));
     if permit.needs_release && from.as_ref().is_some_and(|from| *from != permit.primary) {
         return Err(Exit::Refused.because("commits are synchronous, so only the primary is copied; leave out --from"));
     }
     Ok(Plan { context, target, from, permit, loss })
+}
+
+/// Empty if the node has published none for its state.
+fn present_reason(context: &Context, member: &Member) -> String {
+    let mut reasons = reports::read_reasons(&context.cluster, context.options.deadline(5)).unwrap_or_default();
+    match reasons.remove(&member.name) {
+        Some((state, reason)) if member.state.as_ref() == Some(&state) => reason,
+        Some(_) | None => String::new(),
+    }
 }
 
 impl Plan {

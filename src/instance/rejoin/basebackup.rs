@@ -138,7 +138,7 @@ impl Clone<'_> {
             }
             marker.kept = layout::is_in_use(&home).then(|| kept::new_name(&home, self.timeline(), Lsn(0)));
             marker.outside = outside::find(data)?;
-            let or_discard = |why| with_advice_to_discard(why, data, marker);
+            let or_discard = |why| discard::with_advice(why, data, marker);
             if marker.kept.is_some() {
                 self.moving(marker, &home, "").refuse_what_cannot_be_moved().map_err(or_discard)?;
             }
@@ -442,14 +442,6 @@ impl Clone<'_> {
             false => self.source.name_primary_as(theirs.as_ref(), node, copy),
         }
     }
-}
-
-/// Adds the way out to a refusal to keep the old data, if that could be discarded.
-fn with_advice_to_discard(why: String, data: &Path, marker: &Marker) -> String {
-    if marker.kept.is_none() || discard::refuse_what_cannot_go(data, &marker.outside).is_err() {
-        return why;
-    }
-    format!("{why}; or give up the old data with 'pgbaton reinit {} --discard'", marker.node)
 }
 
 /// The description of the old directory, for its `README.txt`.

@@ -25,7 +25,8 @@ use crate::instance::files::io::{beside, remove_file, sync_directory, sync_paren
 use crate::instance::files::layout::{VERSION, identity};
 use crate::instance::files::volume::{RESERVE, free_space};
 use crate::instance::wal::unarchived;
-use crate::policy::rejoin::discard::{Remains, Removal, removal};
+use crate::policy::rejoin::discard::{HAS_NO_OWN_COMMITS, Remains, Removal, removal};
+use crate::policy::rejoin::standing::HAS_DIVERGED;
 use crate::sys::{has_mount_point, now};
 use crate::types::{Moment, size};
 
@@ -61,6 +62,21 @@ pub(super) fn refuse_what_cannot_go(data: &Path, outside: &Places) -> Result<(),
             Err(format!("the system user cannot save and remove {}; chown it, or move it away", shown(&path)))
         }
         None => Ok(()),
+    }
+}
+
+/// Adds the way out to a refusal to keep the old data, if that could be discarded.
+pub(super) fn with_advice(why: String, data: &Path, marker: &Marker) -> String {
+    if marker.kept.is_none() || refuse_what_cannot_go(data, &marker.outside).is_err() {
+        return why;
+    }
+    let advice = format!("{why}; or give up the old data with 'pgbaton reinit {} --discard'", marker.node);
+    if marker.spare {
+        format!("{advice}, since {HAS_NO_OWN_COMMITS}")
+    } else if marker.why.contains(HAS_DIVERGED) {
+        format!("{advice}, although {HAS_DIVERGED}")
+    } else {
+        advice
     }
 }
 
