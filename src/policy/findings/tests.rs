@@ -475,15 +475,16 @@ fn only_the_named_finding_is_ignored_and_only_if_its_row_allows_that() {
 
 #[test]
 fn the_manual_lists_every_issue() {
-    let page = include_str!("../../../docs/status.md");
-    let table = page.split("### All issues").nth(1).unwrap().split("\n#").next().unwrap();
-    let listed: Vec<_> = table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
-    let mut ids = Vec::new();
-    for row in TABLE.iter().filter(|row| row.is_issue) {
-        if !ids.contains(&row.id) {
-            ids.push(row.id);
-        }
-    }
+    let page = include_str!("../../../docs/troubleshooting.md");
+    // These two sections have the findings that are no issues.
+    let others = ["A command is refused\n", "Doctor reports a check\n"];
+    let sections = page.split("\n## ").filter(|section| !others.iter().any(|title| section.starts_with(title)));
+    let lines = sections.flat_map(str::lines);
+    let mut listed: Vec<_> = lines.filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
+    listed.sort_unstable();
+    let mut ids: Vec<_> = TABLE.iter().filter(|row| row.is_issue).map(|row| row.id).collect();
+    ids.sort_unstable();
+    ids.dedup();
     assert_eq!(listed, ids);
 }
 
