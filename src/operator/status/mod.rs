@@ -42,7 +42,11 @@ pub struct Arguments {
 }
 
 fn issue(id: &str) -> Result<String, &'static str> {
-    if rows_named(id).any(|row| row.is_issue) { Ok(id.to_owned()) } else { Err("pgbaton-status(7) lists the IDs") }
+    if rows_named(id).any(|row| row.is_issue) {
+        Ok(id.to_owned())
+    } else {
+        Err("pgbaton-troubleshooting(7) lists the IDs")
+    }
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
