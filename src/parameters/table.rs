@@ -310,7 +310,7 @@ parameters! {
         default: Value("10"),
         reloadable: true,
         short: "Seconds after which commits stop waiting for a standby",
-        long: "The number of seconds after which a standby no longer counts if it is not connected or holds up a \
+        long: "The number of seconds after which a standby stops being synchronous if it is not connected or holds up a \
             commit. The minimum lets a standby reconnect under PostgreSQL's default `wal_retrieve_retry_interval`. See \
             pgbaton-sync(7).",
         content: Content::Integer,

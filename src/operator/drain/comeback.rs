@@ -15,7 +15,7 @@ use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::Presence;
 use crate::sys::Deadline;
 
-/// Put a drained node back into service, and wait until it streams and counts
+/// Put a drained node back into service, and wait until it could take over
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node return srv2")]
 pub(in crate::operator) struct Arguments {
@@ -42,7 +42,7 @@ fn come_back(options: &Options, arguments: &Arguments) -> Outcome {
     let (context, node) = (&before.named.context, before.node());
     let is_due = is_drained(&before);
     let plan = if is_due { format!("end the drain of {node}, and") } else { format!("{node} is not drained; only") };
-    context.out.labelled(Tone::Plain, "plan  ", &format!("{plan} wait until it streams and counts"));
+    context.out.labelled(Tone::Plain, "plan  ", &format!("{plan} wait until it streams and could take over"));
     let mut warnings = Vec::new();
     if !arguments.dry_run {
         course::begin(arguments.yes || !is_due, &format!("Return {node}?"), "yes")?;

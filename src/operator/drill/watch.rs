@@ -43,7 +43,7 @@ impl Mark {
             Mark::Promoted => "another node was promoted",
             Mark::Address => "the address had followed",
             Mark::Returned => "the node was back with a new boot ID",
-            Mark::Counts => "it streamed and counted again",
+            Mark::Counts => "it could take over again",
         }
     }
 }

@@ -97,8 +97,9 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
         match commits::without(overview, primary, std::slice::from_ref(node)) {
             Commits::Wait(why) => return Err(Refusal::CommitsWouldWait(why)),
             Commits::FewerCopies { left, needed } => {
-                warnings
-                    .push(format!("commits will wait for {left} standbys, not {needed}, until {node} counts again"));
+                warnings.push(format!(
+                    "commits will wait for {left} standbys, not {needed}, until {node} is synchronous again"
+                ));
             }
             Commits::Asynchronous | Commits::GoOn => {}
         }

@@ -15,7 +15,7 @@ pub(super) fn passes(lab: &Lab, here: &str, node: &str, options: &str) -> Result
     let ([example], boots) = (examples(PAGE, "The drill")?, lab.boots());
     lab.wait_until_all_is_well(here)?;
     let said = lab.expect(here, &format!("{} {options} --yes", example.replace("srv2", node)), &[0])?;
-    assert_says(&said, &["has passed the drill", "back with a new boot ID", "counted again"])?;
+    assert_says(&said, &["has passed the drill", "back with a new boot ID", "could take over again"])?;
     lab.assert_only_fenced(node, &boots).map(|()| said)
 }
 
