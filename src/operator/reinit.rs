@@ -235,7 +235,8 @@ impl Plan {
         }
         let or_older = if self.loss.is_some() { ", unless its pgbaton is too old for --discard" } else { "" };
         Err(Exit::CannotTell.because(format!(
-            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows why{or_older}"
+            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows \
+             why{or_older}"
         )))
     }
 }

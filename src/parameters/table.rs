@@ -9,10 +9,10 @@ use std::time::Duration;
 use super::endpoint::{Endpoint, endpoints, slot_name};
 use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
-use super::parsers::{limit, malformed, one_of, positive, seconds};
+use super::parsers::{limit, malformed, one_of, positive, rejected, relative_among, seconds};
 use crate::types::{
-    Degraded, ExitCode, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SharedHba, SharedSettings,
-    SyncMethod, SyncMode, Transfer, UseSlots, stable_hash, start_option,
+    Degraded, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SharedHba, SharedSettings, SyncMethod,
+    SyncMode, Transfer, UseSlots, stable_hash, start_option,
 };
 
 parameters! {
@@ -181,8 +181,7 @@ parameters! {
         default: Value("0"),
         reloadable: true,
         short: "Highest rate of a clone, as `50MB` per second; 0 for no limit",
-        long: "The most that a clone by `pg_basebackup` sends per second, for example `50MB`. It counts compressed \
-            bytes, and no WAL. The value 0 means no limit. See pgbaton-rejoin(7).",
+        long: "The most that `pg_basebackup` sends per second in a clone, or 0 for no limit. See pgbaton-rejoin(7).",
         worker: true,
     }
 
@@ -192,8 +191,7 @@ parameters! {
         default: Value("none"),
         reloadable: true,
         short: "Compression of a clone on its way: `none`, `gzip`, `lz4` or `zstd`",
-        long: "The method by which the source compresses a clone for the network, optionally with a level as in \
-            `zstd:3`. It needs PostgreSQL 15 or newer. See pgbaton-rejoin(7).",
+        long: "How the source compresses a clone, from PostgreSQL 15 on; `zstd:3` sets a level. See pgbaton-rejoin(7).",
         worker: true,
     }
 
@@ -444,9 +442,7 @@ impl Parameters {
             ("settings", SharedSettings::typed(&self.settings).err()),
             ("hba", SharedHba::of_parameter(&self.hba).err()),
         ];
-        reasons
-            .into_iter()
-            .filter_map(|(name, why)| Some(Failure::new(ExitCode::Arguments, format!("parameter {name}: {}", why?))))
+        reasons.into_iter().filter_map(|(name, why)| Some(rejected(name, why?)))
     }
 
     /// The order in `request`, unless that is empty or malformed.
@@ -469,14 +465,12 @@ impl Parameters {
 
     /// The agent, the server and the commands all have different working directories.
     fn complaints_of_paths(&self) -> Vec<Failure> {
-        let paths = [
+        relative_among([
             ("bindir", Some(self.bindir.clone())),
             ("pgdata", Some(self.pgdata.clone())),
             ("datadir", self.datadir.clone()),
             ("start_opts: config_file", self.given_config_file()),
-        ];
-        let relative = paths.into_iter().filter_map(|(name, path)| Some((name, path.filter(|it| it.is_relative())?)));
-        relative.map(|(name, path)| malformed(name, &path.to_string_lossy(), "an absolute path")).collect()
+        ])
     }
 
     /// Whether there are two sites. A malformed value counts, or a typing error would switch the guards off.
@@ -506,6 +500,7 @@ impl Parameters {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::ExitCode;
 
     fn read(set: &[(&str, &str)]) -> Parameters {
         Parameters::read(|name| set.iter().find(|(other, _)| *other == name).map(|(_, value)| *value))

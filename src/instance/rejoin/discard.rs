@@ -205,7 +205,8 @@ pub(super) fn finish(data: &Path, marker: &Marker) -> Result<(), String> {
     match removal(remains) {
         Removal::GoOn => empty(data, &marker.outside),
         Removal::OtherPlace => Err(format!(
-            "{place}, its pg_wal or a tablespace is not the directory that was given up; mount its volume, or run {abandon}"
+            "{place}, its pg_wal or a tablespace is not the directory that was given up; mount its volume, or run \
+             {abandon}"
         )),
         Removal::OtherInstance => {
             Err(format!("another database is in {place} now, and is left as it is; to have it started, run {abandon}"))

@@ -32,7 +32,7 @@ fn first_version() -> u64 {
 /// Larger than any marker: it holds some reasons, a path, a history and some names.
 const LONGEST: u64 = 1 << 16;
 
-/// Follows the data directory's name in that of the directory which has the node's own files while its data is discarded.
+/// `<datadir>.own-files-<time>` has the node's own files while its data is discarded.
 pub(super) const OWN_FILES: &str = ".own-files-";
 
 /// The kind of rejoin.

@@ -1,7 +1,7 @@
 //! Whether the source can be copied, for a clone that will have no old directory to put back.
 //!
-//! Only a whole copy would prove that, and take as long again. So a base backup is begun and called off: before its first
-//! byte the server has made its checkpoint, accepted the compression, and walked all directories for its estimate.
+//! Only a whole copy would prove that, and take as long again. So a base backup is begun and called off: before its
+//! first byte the server has made its checkpoint, accepted the compression, and walked all directories for its estimate.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;

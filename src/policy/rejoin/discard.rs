@@ -1,7 +1,7 @@
 //! Giving up the old data of a clone, instead of keeping it aside.
 //!
-//! Only `pgbaton reinit --discard` asks for that, and only the worker that its order starts may begin it. The wish is not
-//! stored, so neither a later attempt nor another release deletes an instance because of it.
+//! Only `pgbaton reinit --discard` asks for that, and only the worker that its order starts may begin it. The wish is
+//! not stored, so neither a later attempt nor another release deletes an instance because of it.
 //!
 //! | the clone | the old data |
 //! |---|---|

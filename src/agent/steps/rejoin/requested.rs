@@ -1,7 +1,7 @@
 //! A clone that an administrator has asked for.
 //!
-//! The worker gets one attempt to move the old directory aside, or to give it up. If it fails or is interrupted before that, the request
-//! is over and the instance is treated as it was. From then on the clone is retried like any other.
+//! The worker gets one attempt to move the old directory aside, or to give it up. If it fails or is interrupted before
+//! that, the request is over and the instance is treated as it was. From then on the clone is retried like any other.
 
 use std::time::Duration;
 

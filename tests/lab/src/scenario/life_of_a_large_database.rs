@@ -173,8 +173,8 @@ fn measure(lab: &Lab, node: &str, step: impl FnOnce() -> Verdict) -> Result<Cost
     })
 }
 
-/// The highest `VmHWM` among the nodes' processes that run `pgbaton`. An action that is over between two looks is missed;
-/// a worker is not.
+/// The highest `VmHWM` among the nodes' processes that run `pgbaton`. An action that is over between two looks is
+/// missed; a worker is not.
 fn peak_kilobytes() -> u64 {
     let own_namespace = fs::read_link("/proc/self/ns/pid").ok();
     let mut peak = 0;

@@ -1,5 +1,5 @@
-//! What is there for large databases, tried on small ones: `reinit --discard`, and copies that are limited, compressed or
-//! from a backup.
+//! What is there for large databases, tried on small ones: `reinit --discard`, and copies that are limited,
+//! compressed or from a backup.
 
 use std::time::Duration;
 
