@@ -19,7 +19,9 @@ const FROM: &str = "pgbaton node prepare --from srv1 --role pgbaton --yes";
 /// It ends at the first failure. The second loop notes each moment at which commits wait for nobody.
 const LOAD: &str = r#"cd /; pg="runuser -u postgres --"; $pg pgbench -qi 2>/dev/null
     setsid $pg pgbench -n -c 2 -R 20 -T 3600 >/var/log/pgbench.log 2>&1 </dev/null &
-    echo "select current_setting('synchronous_standby_names') = '' \watch 0.05" | setsid $pg psql -XAt >/var/log/alone.log 2>&1 &"#;
+    echo "select current_setting('synchronous_standby_names') = '' \watch 0.05" | setsid $pg psql -XAt >>/var/log/alone.log 2>&1 &"#;
+
+const NEVER_ALONE: &str = "sort -u /var/log/alone.log | tr -d '\\n' | grep -x f";
 
 /// Debian's instance as the primary, with names and slots as people have them.
 const PRIMARY: &str = r#"cd /; conf=/etc/postgresql/$V/main
@@ -82,13 +84,8 @@ fn undisturbed(lab: &Lab, work: impl FnOnce() -> Verdict) -> Verdict {
     assert_is_well(lab)?;
     demand(servers(lab)? == before, "a server was restarted")?;
     says(lab, "srv1", "cat /var/log/pgbench.log; pkill -x pgbench", 0, &[])?;
-    says(
-        lab,
-        "srv1",
-        "! grep -i 'error\\|abort' /var/log/pgbench.log && sort -u /var/log/alone.log | tr -d '\\n' | grep -x f",
-        0,
-        &[],
-    )?;
+    says(lab, "srv1", "! grep -i 'error\\|abort' /var/log/pgbench.log", 0, &[])?;
+    says(lab, "srv1", NEVER_ALONE, 0, &[])?;
     lab.remark(format!("{} transactions meanwhile", lab.sql("srv1", "select count(*) from pgbench_history")?));
     let group = format!("cat /proc/$(head -1 {}/postmaster.pid)/cgroup", lab.plan.pgdata().display());
     lab.nodes().iter().try_for_each(|node| says(lab, node, &group, 0, &["pacemaker.service"]))
@@ -177,9 +174,12 @@ pub(super) fn from_patroni(lab: &Lab) -> Verdict {
         type_in(lab, &pause, "")?;
         type_in(lab, steps.rsplit_once("\n\n").unwrap_or_default().0, "")?;
         await_standbys(lab, "pgbaton")?;
+        says(lab, "srv1", NEVER_ALONE, 0, &[])?;
         everywhere(lab, "systemctl enable --now patroni@$V-main")?;
         everywhere(&only(lab, &["srv1"]), "sleep 5; patronictl -c /etc/patroni/$V-main.yml resume --wait")?;
         await_standbys(lab, "replicator")?;
+        // Patroni 3.0 empties `synchronous_standby_names` at each of its starts, as the page says.
+        says(lab, "srv1", "sleep 1; : >/var/log/alone.log", 0, &[])?;
 
         type_in(lab, &pause, "")?;
         type_in(lab, &steps, "")
