@@ -19,6 +19,9 @@ _pgbaton() {
             pgbaton,abandon)
                 cmd="pgbaton__subcmd__abandon"
                 ;;
+            pgbaton,accept-loss)
+                cmd="pgbaton__subcmd__accept__subcmd__loss"
+                ;;
             pgbaton,convert)
                 cmd="pgbaton__subcmd__convert"
                 ;;
@@ -63,6 +66,9 @@ _pgbaton() {
                 ;;
             pgbaton,reload)
                 cmd="pgbaton__subcmd__reload"
+                ;;
+            pgbaton,report)
+                cmd="pgbaton__subcmd__report"
                 ;;
             pgbaton,restart)
                 cmd="pgbaton__subcmd__restart"
@@ -128,7 +134,7 @@ _pgbaton() {
 
     case "${cmd}" in
         pgbaton)
-            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload drill upgrade ocf"
+            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload drill upgrade accept-loss report ocf"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -195,6 +201,48 @@ _pgbaton() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        pgbaton__subcmd__accept__subcmd__loss)
+            opts="-y -r -h --dry-run --reason --wait --yes --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --reason)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         pgbaton__subcmd__convert)
             opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
@@ -230,7 +278,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__create)
-            opts="-y -r -h --fence --sbd --watchdog --qdevice --sync --other-site --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --fence --sbd --watchdog --watchdog-timeout --qdevice --sync --other-site --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -245,6 +293,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --watchdog)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --watchdog-timeout)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -806,7 +858,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__drain)
-            opts="-y -r -h --reason --grace --wait --no-pause --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --reason --grace --wait --no-pause --dry-run --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -821,6 +873,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -852,7 +908,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__prepare)
-            opts="-y -r -h --address --no-address --from --port --waldir --network --role --name --tls-cert --tls-key --tls-ca --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --address --no-address --from --port --waldir --network --role --name --clone-max-rate --clone-compression --clone-command --tls-cert --tls-key --tls-ca --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -883,6 +939,18 @@ _pgbaton() {
                     return 0
                     ;;
                 --name)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --clone-max-rate)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --clone-compression)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --clone-command)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -934,7 +1002,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__remove)
-            opts="-y -r -h --tool --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --tool --wait --dry-run --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -945,6 +1013,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1090,7 +1162,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__reinit)
-            opts="-y -r -h --from --wait --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --from --discard --wait --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1165,8 +1237,58 @@ _pgbaton() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        pgbaton__subcmd__report)
+            opts="-o -r -h --since --until --output --no-server-log --print --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --since)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --until)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -o)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         pgbaton__subcmd__restart)
-            opts="-y -r -h --pending --in-place --dry-run --wait --no-pause --at --cancel --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --pending --in-place --dry-run --wait --no-pause --at --cancel --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1177,6 +1299,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --at)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1368,7 +1494,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__site__subcmd__activate)
-            opts="-y -r -h --via --token --other-site-is-lost --above --reason --dry-run --wait --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --via --token --other-site-is-lost --above --reason --dry-run --wait --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1391,6 +1517,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1456,7 +1586,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__site__subcmd__release)
-            opts="-y -r -h --discard --force --system --dry-run --wait --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --discard --force --system --dry-run --wait --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1467,6 +1597,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1498,7 +1632,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__status)
-            opts="-v -w -r -h --verbose --primary --nagios --watch --resource --json --color --timeout --cib --debug --help"
+            opts="-v -w -r -h --verbose --primary --nagios --watch --ignore --no-cleanup --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1509,6 +1643,10 @@ _pgbaton() {
                     return 0
                     ;;
                 -w)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1540,7 +1678,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__switchover)
-            opts="-y -r -h --to --dry-run --reason --wait --lifetime --no-pause --at --cancel --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --to --dry-run --reason --wait --lifetime --no-pause --at --cancel --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1563,6 +1701,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --at)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1594,7 +1736,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__upgrade)
-            opts="-y -r -h --to --check --cancel --set --bindir --pgdata --no-link --no-pause --wait --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --to --check --cancel --rollback --set --bindir --pgdata --no-link --no-pause --wait --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1617,6 +1759,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

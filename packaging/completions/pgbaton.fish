@@ -41,10 +41,10 @@ complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "switchover" -d 'Mov
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "site" -d 'Move the writes between two sites'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "pause" -d 'Have Pacemaker leave the instances alone: no monitors, no failover'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "resume" -d 'End a pause'
-complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "history" -d 'Show the last promotions: when, how, by whom and why'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "history" -d 'Show the last promotions and overruled refusals: when, how, by whom and why'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "reinit" -d 'Replace a standby\'s data by a new copy; the old data is kept aside'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "restore" -d 'Take the whole cluster back to a point in time, from a backup'
-complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "kept" -d 'List, show or remove what rewinds and clones have kept aside'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "kept" -d 'List, show or remove what rewinds, clones and upgrades have kept aside'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "settings" -d 'Show or change PostgreSQL\'s settings on all nodes'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "hba" -d 'Show or change pg_hba.conf on all nodes'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "restart" -d 'Restart servers one by one, the primary by a switchover'
@@ -57,8 +57,11 @@ complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "node" -d 'Prepare, 
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "reload" -d 'Have servers read their configuration files and certificates again'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "drill" -d 'Prove that fencing resets a node and no other, and that the node returns'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "upgrade" -d 'Upgrade the cluster to a new major version of PostgreSQL'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "accept-loss" -d 'Give up data that is gone for good, so that a node is promoted'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "report" -d 'Write one archive for a colleague or a bug report; changes nothing'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "ocf" -d 'Run an action of the resource agent, as Pacemaker does'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s w -l watch -d 'Show it again and again, until Ctrl-C [default: every 2s]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l ignore -d 'Leave out the warnings with this ID; an error is always shown' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -68,6 +71,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l cib -d 'Read 
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s v -l verbose -d 'Also show versions, parameters and what is on record'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l primary -d 'Print only the primary\'s name; exit 1 unless there is exactly one'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l nagios -d 'Print one line, and exit as a Nagios plugin does'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l no-cleanup -d 'Do not even remove an expired pause or constraint'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s h -l help -d 'Print help'
@@ -97,6 +101,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l reason -d
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l wait -d 'How long to follow the switchover' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l lifetime -d 'When the constraint ends if this command is killed [default: 10min]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l at -d 'Do it later: \'2027-01-10 02:00\', \'tomorrow 02:00\' or 30min' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -127,6 +132,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l above -d 'At the active site: promote again, above this timeline of the other site' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l reason -d 'Why; history shows it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l wait -d 'Revoke the ticket again if nobody is promoted by then' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -141,6 +147,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l system -d 'Refuse unless the database has this system identifier' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l wait -d 'How long to wait for the demotion' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -203,6 +210,7 @@ always\t''
 never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l discard -d 'Delete the old data first, for lack of space or on a mount point'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
@@ -292,6 +300,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -l debug -d 'Log ea
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l wait -d 'How long each node may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l at -d 'Do it later: \'2027-01-10 02:00\', \'tomorrow 02:00\' or 30min' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -356,7 +365,8 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s h -l help -d
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l fence -d 'A fence agent and its NAME=VALUE options; %n is the node\'s name' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence by SBD: the word watchdog, or one to three shared disks' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which decides between two halves' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog-timeout -d 'Its seconds, for slow storage [default: 5, or 35 with --qdevice]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which breaks a tie' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits' -r -f -a "off\t''
 on\t''
 strict\t''"
@@ -392,7 +402,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_see
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "add" -d 'Add a prepared machine as a standby; run it on a node of the cluster'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "remove" -d 'Remove nodes, alive or dead; their data directories stay'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "drain" -d 'Take a node out of service: move the primary away, let queries end, and stop it'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "return" -d 'Put a drained node back into service, and wait until it streams and counts'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "return" -d 'Put a drained node back into service, and wait until it could take over'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l address -d 'On the first node: the free address that will follow the primary' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l from -d 'On the others: the primary to copy, with its paths and configuration' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l port -d 'That primary\'s port' -r
@@ -400,6 +410,9 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l network -d 'Admit replication from here; may be repeated [default: its own networks]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l role -d 'The replication role' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l name -d 'This node\'s name in the cluster [default: the host name]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-max-rate -d 'Copy at most so much per second, such as 50MB' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-compression -d 'Have the primary compress the copy: gzip, lz4, zstd, or with a level, zstd:3' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-command -d 'Instead of copying the primary: what restores a base backup into %p' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-cert -d 'This node\'s certificate, for its name and the virtual address' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-key -d 'Its key, without a passphrase' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-ca -d 'The authority by which the nodes verify each other' -r -F
@@ -436,6 +449,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
 crmsh\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l wait -d 'How long to wait for their instances to stop' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -450,6 +464,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l reason -d 'Why; status shows it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l grace -d 'How long its running queries may go on' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l wait -d 'How long the switchover may take, and then the stop' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -503,6 +518,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l set -d 'A se
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l bindir -d 'The new programs [default: those of the packages]' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l pgdata -d 'The new data directory [default: the old path with the new version]' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l wait -d 'How long to wait for Pacemaker, and for the standbys' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -511,12 +527,40 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l timeout -d '
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l check -d 'Check all nodes and rehearse, while clients work'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l cancel -d 'Go on with the old version, unless the upgrade is committed'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l rollback -d 'Go back to the old version, also after the commit'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l no-link -d 'Clone all standbys, so that each keeps the old database whole'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l no-pause -d 'Do not pause PgBouncer'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l reason -d 'Why; history shows it' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l wait -d 'How long to wait until clients can write' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l dry-run -d 'Show what would be lost, but change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s y -l yes -d 'Do not ask for confirmation'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l since -d 'Where the logs begin: a time, or a span like 2h [default: 6h before their end]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l until -d 'Where they end [default: now]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s o -l output -d 'The archive [default: pgbaton-report-NODE-TIME.tar.gz]' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l no-server-log -d 'Leave out PostgreSQL\'s log, which may quote rows'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l print -d 'Print all parts as text, and write no archive'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
