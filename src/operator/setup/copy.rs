@@ -17,6 +17,7 @@ use super::server::{NODE_FILE, Server};
 use super::site;
 use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::Identity;
+use super::units;
 use crate::instance::files::control;
 use crate::instance::files::layout::{entries, is_name};
 use crate::instance::installation::{self, Paths};
@@ -94,9 +95,9 @@ pub(super) fn prepare(
 
     copy.outside().chain([copy.primary.data.as_path()]).for_each(|place| runner.writes_in(place));
     machine.prepare(runner)?;
-    old.retire(runner)?;
+    units::retire(&old, runner)?;
     if old.paths != copy.server.paths {
-        copy.server.retire(runner)?;
+        units::retire(&copy.server, runner)?;
     }
     copy.server.store_password(runner, port, role, password.unwrap_or_default())?;
     wish.identity.map_or(Ok(()), |identity| identity.install(runner, &copy.server, port))?;

@@ -16,6 +16,7 @@ use super::runner::{Consent, Runner, soon};
 use super::server::{Location, SOCKETS, Server};
 use super::site::{self, Other, Shared};
 use super::stack::{self, Choice, Stack};
+use super::units;
 use super::{existing, sbd, standbys, takeover};
 use crate::cluster::address::ips_of_primary;
 use crate::cluster::cib::Cib;
@@ -363,7 +364,7 @@ impl<'a> Plan<'a> {
         server.check_unmanaged()?;
         Manager::check_absent(server)?;
         server.check_fit()?;
-        server.check_unit()?;
+        units::check(server)?;
         nodes.iter().try_for_each(machine::check_name)?;
         let members = cib.as_ref().map(|cib| existing::check(cib, here)).transpose()?.unwrap_or_default();
         let cib = cib.unwrap_or_else(|| Cib { root: Element::new("cib", &[]) });
@@ -431,7 +432,7 @@ impl<'a> Plan<'a> {
             resources::set_property(runner, &self.cib, name, value)?;
         }
         if self.adopts {
-            server.release(runner)?;
+            units::release(server, runner)?;
             return self.add_database(runner, resource);
         }
         runner.run("shorten the shutdown by a checkpoint", server.psql().args(["-c", "CHECKPOINT"]))?;
@@ -453,7 +454,7 @@ impl<'a> Plan<'a> {
         if matches!(layout, Layout::Site(..)) && !follows {
             site::grant_ticket(runner, resource)?;
         }
-        server.retire(runner)?;
+        units::retire(server, runner)?;
         if let Some(address) = layout.address().filter(|_| *follows) {
             site::stop_following(runner, server, conninfo, address)?;
         }

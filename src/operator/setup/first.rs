@@ -9,6 +9,7 @@ use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
 use super::server::{NODE_FILE, Server};
 use super::tls::Identity;
+use super::units;
 use crate::instance::installation;
 use crate::instance::prepared::{filled_tls_directory, tls_directory};
 use crate::operator::error::{Error, refused};
@@ -150,7 +151,7 @@ fn check(machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Erro
     let (paths, data) = (&server.paths, server.paths.data.display());
     server.check_unmanaged()?;
     server.check_fit()?;
-    server.check_unit()?;
+    units::check(server)?;
     if server.is_standby() {
         return Err(refused(format!("{data} is in recovery; use --address on the primary, and --from here")));
     }

@@ -6,7 +6,8 @@
 use serde_json::Value;
 
 use super::runner::{Runner, soon};
-use super::server::{Server, stop_unit};
+use super::server::Server;
+use super::units::stop_unit;
 use crate::instance::{installation, unit};
 use crate::operator::error::{Error, refused};
 use crate::sys::Program;

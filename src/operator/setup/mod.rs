@@ -32,6 +32,7 @@ mod stack;
 mod standbys;
 mod takeover;
 mod tls;
+mod units;
 
 use super::drain::{self, comeback};
 use super::error::Outcome;

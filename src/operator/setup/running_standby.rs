@@ -14,6 +14,7 @@ use super::runner::{Runner, soon};
 use super::server::Server;
 use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::Identity;
+use super::units;
 use crate::instance::prepared::tls_directory;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::commits::OwnSetting;
@@ -50,7 +51,7 @@ impl Adoption<'_> {
         let Login { port, role, password, .. } = source.login;
         server.check_unmanaged()?;
         server.check_fit()?;
-        server.check_unit()?;
+        units::check(server)?;
         first::check_files(server)?;
         let stream = self.check_belongs()?;
         self.check_replay()?;
@@ -73,7 +74,7 @@ impl Adoption<'_> {
             server.call("psql").args(["-Xw", "-c", "IDENTIFY_SYSTEM", "-d", trial.expose()]),
         )?;
         runner.in_one_piece(|| self.switch(runner, &stream, &rules, &conninfo))?;
-        server.release(runner)?;
+        units::release(server, runner)?;
         let finished = finishing(&copying_slot(&machine.name), &joining_slot(&machine.name));
         runner
             .run(&format!("tell {} that the standby is adopted", source.login.host), source.psql().input(&finished))?;

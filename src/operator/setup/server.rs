@@ -9,7 +9,7 @@ use super::runner::{Call, Runner, soon};
 use super::secrets::HIDDEN;
 use crate::instance::files::{pidfile, settings};
 use crate::instance::installation::{self, Paths};
-use crate::instance::process::{environment, processes};
+use crate::instance::process::processes;
 use crate::instance::{Instance, unit};
 use crate::operator::course;
 use crate::operator::error::{Error, refused};
@@ -17,7 +17,7 @@ use crate::operator::options::absolute;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::configuration::{has_secrets, without_lines};
 use crate::sys::{Deadline, Owner, Program, read_text};
-use crate::types::{Conninfo, joined};
+use crate::types::Conninfo;
 
 pub(super) const SOCKETS: &str = "/var/run/postgresql";
 /// In `conf.d`: the one setting that differs between the nodes.
@@ -111,35 +111,6 @@ impl Server {
         Program::new("test").owned_by(&self.owner).arg(option).arg(path).run(soon()).is_ok()
     }
 
-    /// Refuses a unit that runs another server than this one, or gives it variables that Pacemaker would not.
-    pub(super) fn check_unit(&self) -> Result<(), Error> {
-        const OF_PACKAGES: [&str; 5] = ["PGDATA", "PGSTARTTIMEOUT", "PG_OOM_", "POSTGRES_", "PATRONI_"];
-        let of_patroni = || self.service().filter(|unit| unit.starts_with("patroni"));
-        let Some(name) = self.own_service().or_else(of_patroni).or_else(|| self.paths.unit()) else { return Ok(()) };
-        if !self.runs() && unit::property(&name, "MainPID").parse().is_ok_and(|pid: u32| pid > 0) {
-            let data = self.paths.data.display();
-            return Err(refused(format!("{name} runs a server whose data is not in {data}; give its --pgdata")));
-        }
-        let (kept, mut lost) = (environment::names(&self.instance), unit::variables(&name));
-        let options = lost.iter().rfind(|(name, _)| name == "POSTGRES_OPTIONS");
-        if options.is_some_and(|(_, value)| !value.trim().is_empty()) {
-            return Err(refused(format!(
-                "{name} has POSTGRES_OPTIONS, which the server would lack under Pacemaker; move them into postgresql.conf, \
-                 and empty that variable"
-            )));
-        }
-        lost.retain(|(name, _)| !kept.contains(name) && !OF_PACKAGES.iter().any(|it| name.starts_with(it)));
-        if lost.is_empty() || !self.paths.exists() {
-            return Ok(());
-        }
-        Err(refused(format!(
-            "{name} sets {}, which the server would lack under Pacemaker; add each as NAME = 'value' to {} on every \
-             node, for only postgres to read",
-            joined(lost.iter().map(|(name, _)| name), ", "),
-            environment::file_to_edit(&self.instance).display()
-        )))
-    }
-
     pub(super) fn is_standby(&self) -> bool {
         ["standby.signal", "recovery.signal"].iter().any(|name| self.paths.data.join(name).exists())
     }
@@ -156,7 +127,7 @@ impl Server {
     }
 
     /// A server that was started by hand may be in that of sshd or cron.
-    fn own_service(&self) -> Option<String> {
+    pub(super) fn own_service(&self) -> Option<String> {
         let postmaster = processes::postmaster(&self.paths.instance())?.to_string();
         self.service().filter(|unit| unit::property(unit, "MainPID") == postmaster)
     }
@@ -203,7 +174,7 @@ impl Server {
         Call::by(&self.owner, self.instance.program(program))
     }
 
-    fn pg_ctl(&self, action: &str) -> Call {
+    pub(super) fn pg_ctl(&self, action: &str) -> Call {
         let call = self.call("pg_ctl").args([action, "-t", "3600", "-D"]).arg(&self.paths.data);
         if action == "stop" {
             return call;
@@ -240,31 +211,6 @@ impl Server {
             let is_ready = || probe.args(["-h", &host, "-p", &port.to_string()]).run(soon()).is_ok();
             Ok(runner.is_dry() || is_ready() || (launch.has_passed() && (!self.runs() || self.is_standby())))
         });
-    }
-
-    /// Stops it, and keeps systemd from starting it again.
-    pub(super) fn retire(&self, runner: &Runner) -> Result<(), Error> {
-        match self.own_service() {
-            Some(unit) => runner.run("stop the server", Call::of("systemctl disable --now").arg(unit))?,
-            None if self.runs() => runner.run("stop the server", self.pg_ctl("stop"))?,
-            None => {}
-        }
-        self.keep_from_systemd(runner)
-    }
-
-    /// The same, but it goes on running. An active unit would stop it at a shutdown, and after each restart by the agent.
-    pub(super) fn release(&self, runner: &Runner) -> Result<(), Error> {
-        if let Some(unit) = self.own_service() {
-            stop_unit(runner, &unit, "ExecStop=\nExecStopPost=\nKillMode=none\n")?;
-        }
-        self.keep_from_systemd(runner)
-    }
-
-    fn keep_from_systemd(&self, runner: &Runner) -> Result<(), Error> {
-        let Some(unit) = self.paths.unit() else { return Ok(()) };
-        // A mask would have to replace the administrator's own copy of the unit.
-        let verb = if Path::new("/etc/systemd/system").join(&unit).is_file() { "disable" } else { "mask" };
-        runner.run("leave the server to Pacemaker", Call::of("systemctl").args([verb, &unit]))
     }
 
     pub(super) fn conf_d(&self) -> PathBuf {
@@ -315,21 +261,4 @@ impl Server {
         let new = |before: &[u8]| [line.into_bytes(), without_lines(before, &[&key])].concat();
         self.edit(runner, &self.owner.home().join(".pgpass"), &format!("{key}{HIDDEN}"), new)
     }
-}
-
-/// Stops and disables a unit under these options, which keep it from stopping the server.
-pub(super) fn stop_unit(runner: &Runner, unit: &str, options: &str) -> Result<(), Error> {
-    let path = format!("/run/systemd/system/{unit}.d/zz-pgbaton.conf");
-    // PostgreSQL before 15 may have its statistics in the unit's directory.
-    let text = format!("[Service]\n{options}RuntimeDirectoryPreserve=yes\n");
-    runner.in_one_piece(|| {
-        let install = Call::of("install -D -m 644 /dev/stdin").arg(&path).input(&text);
-        runner.run(&format!("keep {unit} from stopping the server"), install)?;
-        runner.run("reload systemd", Call::of("systemctl daemon-reload"))?;
-        // `disable --now` would not stop an init script, such as Debian's for `repmgrd`.
-        runner.run(&format!("disable {unit}"), Call::of("systemctl disable").arg(unit))?;
-        runner.run(&format!("stop {unit}"), Call::of("systemctl stop").arg(unit))?;
-        runner.run(&format!("leave {unit} as it was"), Call::of("rm").arg(&path))?;
-        runner.run("reload systemd", Call::of("systemctl daemon-reload"))
-    })
 }
