@@ -270,7 +270,10 @@ fn a_refusal_names_the_cause_and_its_cure_rather_than_the_symptom() {
     let too_far: Change = |it| it.status.members[1].state = Some("too far behind".to_owned());
     let facts = facts(&[|it| server(it, 1).streams = Some(false), too_far]);
     let forbidden = permit(&Findings::of(&facts), &facts.overview, Operation::TakeOver(&node("srv2"))).unwrap_err();
-    assert_eq!(forbidden.to_string(), "srv2 cannot follow srv1: too far behind; next: pgbaton reinit srv2");
+    assert_eq!(
+        forbidden.to_string(),
+        "srv2 cannot follow srv1: too far behind [needs-clone]; next: pgbaton reinit srv2"
+    );
 }
 
 #[test]
