@@ -103,6 +103,8 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
         let remove = cluster::pgbouncer::remove_command(cluster);
         return Err(refused_unchanged(format!("another command has just paused PgBouncer; if none has: {remove}")));
     }
+    // Clients are still served meanwhile.
+    cluster::controllers::await_after_property();
     // The monitors start one too, unless they are off or of an earlier release.
     let _ = start_own_command(&["pgbouncer", "resume", "--resource", resource]);
     Ok(resumer)
