@@ -29,7 +29,7 @@ pub(super) struct Arguments {
     /// Instead of --address: clients name all nodes, as in a cloud
     #[arg(long, conflicts_with_all = ["address", "from"])]
     no_address: bool,
-    /// On the others: the primary to copy, with its paths and configuration
+    /// On the others: the primary to copy, or that a standby follows
     #[arg(long, value_name = "HOST", conflicts_with_all = ["pgdata", "network"])]
     from: Option<NodeName>,
     /// That primary's port
@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     /// Put the copy's WAL into this directory
     #[arg(long, value_name = "DIR", value_parser = absolute, requires = "from")]
     waldir: Option<PathBuf>,
-    /// Admit replication from here; may be repeated [default: its own networks]
+    /// Admit replication from here; repeatable [default: own networks]
     #[arg(long, value_name = "CIDR", value_parser = network)]
     network: Vec<String>,
     /// The replication role
