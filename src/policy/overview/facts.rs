@@ -255,7 +255,10 @@ impl Overview {
     pub fn is_obscure(&self, member: &Member) -> bool {
         let has_told =
             self.server(&member.name).is_some_and(|it| self.says_it_streams(it).is_some() || it.role == Role::Primary);
-        self.role(member).is_some() && member.state.is_none() && !has_told
+        // Until its second monitor, a demoted instance has the state that it had as the primary.
+        let is_outdated =
+            member.role == Some(Role::Standby) && member.instance_state().is_some_and(|it| it.is_primary());
+        self.role(member).is_some() && (member.state.is_none() || is_outdated) && !has_told
     }
 
     /// Whether a standby receives WAL from another server: by its server's word, else by its agent's.

@@ -54,7 +54,9 @@ pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
     has("README.txt", "may quote rows")?;
     has("pgsql/status.txt", "takes writes")?;
     let saved = "--cib /tmp/report/cib.xml";
-    assert_says(&lab.expect(here, &format!("pgbaton status {saved}"), &[0])?, &[&format!("{here} is promoted")])?;
+    // So soon after the switchover, the old primary may not have published its new state.
+    let status = lab.expect(here, &format!("pgbaton status {saved}"), &[0, 1])?;
+    demand(status.contains(&format!("{here} is promoted")) && !status.contains("does not stream"), status)?;
     let explain = format!("explain --if-lost {}", lab.a_standby()?);
     let (live, from_file) = (lab.json(here, &explain)?, lab.json(here, &format!("{explain} {saved}"))?);
     demand(live["plan"] == from_file["plan"] && from_file["primary"] == **here, format!("{live}\n{from_file}"))?;
