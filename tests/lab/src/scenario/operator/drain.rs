@@ -51,7 +51,7 @@ pub(crate) fn of_the_primary(lab: &Lab) -> Verdict {
         demand(answer["pgbouncer"]["held_ms"].is_u64() && answer["warnings"][0].is_null(), answer.to_string())?;
         assert_is_stopped(lab, old)?;
         let status = lab.expect(other, "pgbaton status", &[1])?;
-        let by = format!("by root@{here}: kernel; <6.1> & \"more\" next: pgbaton node return {old}");
+        let by = format!("by root@{here}: kernel; <6.1> & \"more\" [node-drained] next: pgbaton node return {old}");
         assert_says(&status, &[&format!("! {old} is drained since"), &by])?;
         refuses(lab, here, &format!("drain {other}"), &[&format!("{old} is drained")])?;
         assert_changed(&lab.json(old, &line)?, false)?;
