@@ -23,7 +23,7 @@ pub(super) const REFUSALS: [&str; 2] = ["may lack acknowledged commits", "has al
 
 /// Every refusal names the command that overrides it.
 fn is_refusal(line: &str) -> bool {
-    line.contains("pgbaton(pgsql)") && line.contains("crm_attribute --type")
+    line.contains("pgbaton(pgsql)") && (line.contains(" accept-loss") || line.contains("crm_attribute --type"))
 }
 
 /// The looks of one round; they end when this is dropped.
