@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::lab::Lab;
+use super::logged::Mark;
 use crate::cluster::database::Database;
 use crate::cluster::node_shell::run_on;
 use crate::error::{Doing, Result};
@@ -53,13 +54,13 @@ pub(crate) fn keep_in(lab: &Lab, dir: &Path, reason: &str) -> Result<()> {
 }
 
 /// What the agents logged up to the last failed action, or else last: for a reader who gets the output and no files.
-pub(crate) fn last_words(lab: &Lab, dir: &Path) -> Vec<String> {
+pub(crate) fn last_words(lab: &Lab, dir: &Path, begin: &Mark) -> Vec<String> {
     const LINES: usize = 20;
     let mut lines = Vec::new();
     for node in lab.nodes() {
         let log = fs::read(dir.join(&node).join("syslog")).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
-        let told = log.lines().filter_map(|line| line.split_once('>')?.1.split_once(" pgbaton("));
+        let told = begin.since(&node, &log).lines().filter_map(|line| line.split_once('>')?.1.split_once(" pgbaton("));
         lines.extend(told.map(|(time, rest)| (time.to_owned(), format!("{time} {node} pgbaton({rest}"))));
     }
     lines.sort_by(|(one, _), (other, _)| one.cmp(other));

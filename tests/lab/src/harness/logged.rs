@@ -12,8 +12,15 @@ const LIMIT: Duration = Duration::from_secs(75);
 const LAST_LINES: usize = 8;
 
 /// How long each node's log was.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Mark(BTreeMap<String, usize>);
+
+impl Mark {
+    /// What that node's log has gained.
+    pub(super) fn since<'a>(&self, node: &str, log: &'a str) -> &'a str {
+        log.get(self.0.get(node).copied().unwrap_or(0)..).unwrap_or(log)
+    }
+}
 
 impl Lab {
     pub(crate) fn mark_logs(&self) -> Result<Mark> {

@@ -14,7 +14,7 @@ use crate::harness::{Lab, evidence, full_strength};
 /// Runs the named scenarios, or else the short ones or all.
 pub(crate) fn run(names: &[String], short: bool, wish: &Wish, released: Option<&Path>) -> Result<ExitCode> {
     let chosen = choose(names, short)?;
-    let mut failed = 0;
+    let mut failed = Vec::new();
     for scenario in &chosen {
         let start = Instant::now();
         let result = run_one(scenario, wish, released);
@@ -25,13 +25,14 @@ pub(crate) fn run(names: &[String], short: bool, wish: &Wish, released: Option<&
         match result {
             Ok(told) => println!("ok      {} ({seconds:.1} s{})", scenario.name, told),
             Err(reason) => {
-                failed += 1;
+                failed.push(format!("{}: {}", scenario.name, reason.to_string().lines().next().unwrap_or_default()));
                 println!("FAILED  {} ({seconds:.1} s): {reason}", scenario.name);
             }
         }
     }
-    println!("{} passed, {failed} failed", chosen.len() - failed);
-    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    failed.iter().for_each(|failure| println!("failed: {failure}"));
+    println!("{} passed, {} failed", chosen.len() - failed.len(), failed.len());
+    Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 pub(crate) fn list() {
@@ -92,6 +93,7 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
         instances::tidy(&lab.plan)?;
     }
     lab.flush_disks();
+    let begin = lab.mark_logs().unwrap_or_default();
     let prepared = start.elapsed();
     let verdict = catch_unwind(AssertUnwindSafe(|| (scenario.tell)(&lab)))
         .unwrap_or_else(|_| unexpected("the scenario has panicked, see above"));
@@ -99,7 +101,7 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
         Ok(()) => Ok(told(prepared, &lab)),
         Err(reason) => {
             let kept = evidence::keep(&lab, scenario.name, &reason.to_string())?;
-            let logged = evidence::last_words(&lab, &kept).join("\n        ");
+            let logged = evidence::last_words(&lab, &kept, &begin).join("\n        ");
             unexpected(format!("{reason}\n        evidence: {}\n        {logged}", kept.display()))
         }
     }
