@@ -6,7 +6,7 @@
 //! |---|---|
 //! | a [secret's name](is_secret) that is assigned, or is an option | `password=`, `PASSWORD '`, `--token`, `"x_key" changed to` |
 //! | a shell command's name, since that takes credentials in any form | `archive_command =`, `command was:` |
-//! | the name of an extension's parameter | `parameter "shop.licence"` |
+//! | the name of an extension's parameter | `parameter "shop.licence"`, `-c shop.licence=` |
 //! | a value of the CIB in Pacemaker's log, or one of [`SIGNS`] | `@value=`, `IDENTIFIED BY` |
 //!
 //! Single words are hidden too: the secrets that are known, the rest of a URI, and MD5 digests, from which a password
@@ -120,7 +120,6 @@ fn hide_in_word(word: &str) -> String {
 /// The first byte that may belong to a secret.
 fn danger_in(message: &str) -> Option<usize> {
     let lower = message.to_ascii_lowercase();
-    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
     let signs = SIGNS.iter().filter_map(|sign| Some(lower.find(sign)? + sign.len()));
     // A statement that has failed may have any syntax.
     let statement = lower.find("statement").and_then(|at| Some(at + lower[at..].find("password")? + "password".len()));
@@ -133,7 +132,22 @@ fn danger_in(message: &str) -> Option<usize> {
         }
         end += piece.len();
     }
-    signs.chain(statement).chain(value_of_cib(&lower)).chain(value_of_extension(&lower)).chain(named).min()
+    let others = [statement, value_of_cib(&lower), value_of_extension(&lower), value_of_option(&lower), named];
+    signs.chain(others.into_iter().flatten()).min()
+}
+
+/// Where a command line, such as `start_opts`, gives an extension's parameter its value.
+fn value_of_option(message: &str) -> Option<usize> {
+    message.match_indices('=').map(|(at, _)| at).find(|at| {
+        let before = message[..*at].trim_end_matches(is_of_name);
+        let name = &message[before.len()..*at];
+        let is_option = name.starts_with('-') || before.trim_end_matches([' ', '"', '\'']).ends_with("-c");
+        is_option && name.contains('.')
+    })
+}
+
+fn is_of_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "_-.".contains(c)
 }
 
 /// Where PostgreSQL's message about an extension's parameter goes on. Its name need not say that it holds a secret.
@@ -186,6 +200,8 @@ fn is_followed_by_value(name: &str, rest: &str) -> bool {
     name.starts_with('-')
         || begins.iter().any(|it| next.starts_with(it))
         || (next.starts_with(':') && (is_secret || is_quoted))
+        // Pacemaker logs a node attribute as `name[node]: old -> new`.
+        || (rest.starts_with('[') && is_secret)
 }
 
 #[cfg(test)]
@@ -212,6 +228,9 @@ mod tests {
             "+  /cib/configuration/resources/primitive[@id='f']/nvpair[@id='f-x']:  @value=first\nhush",
             "Transition 4 aborted by f-x doing modify x=hush: Configuration change",
             "token=1hush",
+            "Setting api_token[srv1]: (unset) -> hush",
+            "-c work_mem=4MB -c 'shop.licence=hush'",
+            "--shop.licence=hush",
             r#"{"message":"parameter \"archive_command\" changed to \"put hush\""}"#,
             "STATEMENT:  ALTER USER app PASSWORD hush;",
             "ERROR:  syntax error at or near \"hush\"",
@@ -230,6 +249,7 @@ mod tests {
         for message in [
             "[TOTEM ] A processor failed, forming new configuration: token timed out (1000ms)",
             "pcs cluster config update totem token=1000",
+            "-c config_file=/etc/postgresql.conf -c work_mem=4MB",
             "FATAL:  password authentication failed for user \"app\"",
             "LOG:  archive command failed with exit code 1",
             "restored log file \"000000020000000000000005\" from archive",

@@ -14,6 +14,7 @@ const IN_THE_CLUSTER: &str = r#"set -e
     pcs resource update other passwd=hush04 fake=hush05-has-no-name
     crm_attribute --type nodes --node "$(uname -n)" --name bmc_password --update hush06
     attrd_updater --name api_token --update hush07
+    attrd_updater --name api_token --update hush21
     pcs alert create id=hook path=/bin/true options url=https://hooks.example.org/hush08
     pcs alert recipient add hook value=hush09@example.org
     pcs resource update pgsql clone_command='fetch -u me:hush10 %p'
