@@ -169,7 +169,14 @@ impl Loss {
                 _ => Some(Beyond::Unknown),
             }
         };
-        let others = before.status.members.iter().filter(|it| it.name != self.source && before.is_expected(it));
+        // A constraint may keep the instance off the very node that has the missing WAL.
+        let has_had_data = |node: &NodeName| {
+            left.iter().any(|(of, _)| of == node)
+                || durable.record.as_ref().is_some_and(|record| record.primary == *node)
+                || durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node))
+        };
+        let may_hold = |it: &&Member| it.name != self.source && (before.is_expected(it) || has_had_data(&it.name));
+        let others = before.status.members.iter().filter(may_hold);
         others.filter_map(|member| Some((member.name.clone(), beyond(member)?))).collect()
     }
 
@@ -371,6 +378,12 @@ mod tests {
             (it.status.members[0].presence, it.status.members[0].role) = (Presence::Online, Some(Role::Standby));
         };
         assert_eq!(plan(&[stopped_with_more, starting]).unwrap_err(), Refusal::UnknownPosition("srv1".to_owned()));
+    }
+
+    #[test]
+    fn the_wal_of_a_node_under_a_ban_is_named() {
+        let loss = plan(&[stopped_with_more, |it| it.status.members[0].banned_by = Some("avoids".to_owned())]).unwrap();
+        assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(901)))]);
     }
 
     #[test]
