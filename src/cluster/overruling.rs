@@ -9,6 +9,7 @@ use super::table::BALLOT;
 use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, claim, complete};
 use crate::policy::election::overruling::Overruling;
+use crate::policy::overview::definition::Definition;
 use crate::sys::{Deadline, Program, now};
 use crate::types::{NodeName, Stored};
 
@@ -57,6 +58,11 @@ fn ban(clone: &str, node: &NodeName, deadline: Deadline) -> Result<(), ClusterEr
     let constraint = Element::new("rsc_location", &[("id", &id), ("rsc", clone)]).with(rule).to_string();
     let tool = Program::new("cibadmin").args(["--create", "--scope", "constraints", "--xml-text", &constraint]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
+}
+
+/// Whether [`apply`] keeps an instance stopped.
+pub(crate) fn has_bans(definition: &Definition) -> bool {
+    definition.moves.iter().any(|it| it.id.contains(MARK))
 }
 
 /// Lets the instances start again that [`apply`] has stopped.

@@ -4,6 +4,8 @@ mod price;
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::context::{Context, judge_all, named, no_quorum};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused_unchanged};
@@ -56,6 +58,9 @@ struct Plan {
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     course::take(options, Repeated::IsDone, || {
+        if !arguments.dry_run && finish_earlier_run(options)? {
+            return Ok(Exit::Done);
+        }
         let accepted = await_plan(options, arguments)?;
         let (context, price) =
             (&accepted.context, Price::of(&accepted.context, &accepted.facts, &accepted.loss, &accepted.promoted));
@@ -78,6 +83,21 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         context.json("accept-loss", object);
         Ok(Exit::Done)
     })
+}
+
+/// A run that has ended before the promotion leaves its bans. Returns whether only those were left to lift.
+fn finish_earlier_run(options: &Options) -> Result<bool, Error> {
+    let context = Context::to_change(options)?;
+    if !overruling::has_bans(&context.definition) {
+        return Ok(false);
+    }
+    let overview = context.glance()?;
+    let Some(primary) = overview.leader().filter(|it| it.doing.is_none() && !it.has_failed) else { return Ok(false) };
+    course::begin_unasked()?;
+    overruling::lift_bans(&context.definition.clone, options.deadline(5))?;
+    context.out.step(&format!("{} is the primary; the instances that were stopped for that may start", primary.name));
+    context.json("accept-loss", json!({"primary": primary.name.as_str(), "dry_run": false}));
+    Ok(true)
 }
 
 /// An instance that is starting may bring the missing WAL, and one that is stopping records its position.

@@ -211,7 +211,14 @@ pub(crate) fn of_wal_that_cannot_be_read(lab: &Lab) -> Verdict {
     lab.run(damaged, &["rm", &format!("{}/pg_wal/{segment}", lab.plan.pgdata().display())])?;
     lose_for_good(lab, old)?;
     expect_loss(accept(lab, client, (behind, ""), &["cannot report where it ends"])?)?;
-    lab.expect(behind, "! cibadmin --query --scope constraints | grep for-loss", &[0]).map(drop)
+    let has_no_ban = "! cibadmin --query --scope constraints | grep for-loss";
+    lab.expect(behind, has_no_ban, &[0])?;
+
+    // As a command leaves it whose connection drops before the promotion.
+    let ban =
+        format!("pcs constraint location add cli-ban-pgsql-clone-for-loss-on-{old} pgsql-clone {old} -- -INFINITY");
+    lab.expect(behind, &format!("{ban} 2>/dev/null && pgbaton accept-loss --yes"), &[0])?;
+    lab.expect(behind, has_no_ban, &[0]).map(drop)
 }
 
 /// Both records are of no use, and nothing is lost after all.
