@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
-use clap::{Arg, ArgAction, ArgMatches};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::error::Error;
 use super::options::Options;
@@ -58,10 +58,13 @@ fn overrulable(id: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Notes what the command line says.
-pub(super) fn note(mut matches: &ArgMatches, options: Options) {
-    while let Some((_, inner)) = matches.subcommand() {
-        matches = inner;
+/// Notes what the command line says, if its command has the option.
+pub(super) fn note(mut command: &Command, mut matches: &ArgMatches, options: Options) {
+    while let Some((name, inner)) = matches.subcommand() {
+        (command, matches) = (command.find_subcommand(name).unwrap_or(command), inner);
+    }
+    if command.get_arguments().all(|it| it.get_id() != ARGUMENT) {
+        return;
     }
     let ids = matches.try_get_many::<String>(ARGUMENT).ok().flatten().into_iter().flatten().cloned().collect();
     let reason = matches.try_get_one::<String>("reason").ok().flatten().cloned();

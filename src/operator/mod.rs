@@ -223,9 +223,10 @@ pub fn parse() -> Result<CommandLine, Exit> {
 }
 
 fn read_arguments() -> Result<Asked, clap::Error> {
-    let matches = whole_command_line().try_get_matches()?;
+    let mut command = whole_command_line();
+    let matches = command.try_get_matches_from_mut(std::env::args_os())?;
     turn::name_command(&matches);
-    ignoring::note(&matches, Options::from_arg_matches(&matches)?);
+    ignoring::note(&command, &matches, Options::from_arg_matches(&matches)?);
     if matches.subcommand_name().is_some_and(NewerCommand::has_subcommand) {
         return Ok(Asked::Newer(NewerCommand::from_arg_matches(&matches)?, Options::from_arg_matches(&matches)?));
     }

@@ -123,8 +123,8 @@ pub(crate) fn cautions(findings: &Findings, node: &NodeName) -> Vec<String> {
 
 impl fmt::Display for Forbidden {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Found { row, finding, .. } = &*self.0;
-        let way_past = if row.may_be_ignored { ", which --ignore overrules" } else { "" };
+        let Found { row, finding, may_be_ignored, .. } = &*self.0;
+        let way_past = if *may_be_ignored { ", which --ignore overrules" } else { "" };
         write!(f, "{} [{}{way_past}]", finding.cause, row.id)?;
         match (finding.command(), &finding.on) {
             (Some(command), Some(node)) => write!(f, "; on {node}: {command}"),

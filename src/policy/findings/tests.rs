@@ -477,6 +477,14 @@ fn only_the_named_finding_is_ignored_and_only_if_its_row_allows_that() {
 }
 
 #[test]
+fn only_a_command_with_the_option_offers_to_ignore_a_finding() {
+    let (facts, target) = (facts(&[|it| server(it, 1).position.end = Lsn(1 << 20)]), node("srv2"));
+    let refusal = |findings| permit(&findings, &facts.overview, Operation::StandIn(&target)).unwrap_err().to_string();
+    assert!(refusal(Findings::of(&facts)).contains("[behind]"));
+    assert!(refusal(Findings::of(&facts).ignoring(&[])).contains("[behind, which --ignore overrules]"));
+}
+
+#[test]
 fn the_manual_lists_every_issue() {
     let page = include_str!("../../../docs/troubleshooting.md");
     // These two sections have the findings that are no issues.

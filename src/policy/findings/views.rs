@@ -24,6 +24,8 @@ pub(crate) struct Found {
     is_effect: bool,
     /// Whether the administrator has overruled it, so that it forbids nothing.
     pub(crate) is_ignored: bool,
+    /// Whether the command would let that happen.
+    pub(super) may_be_ignored: bool,
 }
 
 /// How a check of `doctor`'s has ended.
@@ -60,16 +62,17 @@ impl Findings {
                 if let (Precedence::FirstOfNode, [node]) = (row.precedence, finding.nodes()) {
                     is_effect = !explained.insert(node.clone());
                 }
-                findings.all.push(Found { row, finding, is_effect, is_ignored: false });
+                findings.all.push(Found { row, finding, is_effect, is_ignored: false, may_be_ignored: false });
             }
         }
         findings
     }
 
-    /// Overrules the findings with these IDs, as far as their rows allow that.
+    /// For a command with `--ignore`. Overrules the findings with these IDs, as far as their rows allow that.
     pub(crate) fn ignoring(mut self, ids: &[String]) -> Self {
         for found in &mut self.all {
-            found.is_ignored = found.row.may_be_ignored && ids.iter().any(|id| id == found.row.id);
+            found.may_be_ignored = found.row.may_be_ignored;
+            found.is_ignored = found.may_be_ignored && ids.iter().any(|id| id == found.row.id);
         }
         self
     }
