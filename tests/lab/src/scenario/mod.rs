@@ -428,6 +428,11 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("accept_loss_of_records_that_cannot_be_read", operator::accept_loss::of_records_that_cannot_be_read),
     scenario("accept_loss_after_a_promotion_by_hand", operator::accept_loss::after_a_promotion_by_hand),
     scenario("accept_loss_of_wal_that_cannot_be_read", operator::accept_loss::of_wal_that_cannot_be_read),
+    scenario("accept_loss_of_a_promotion_by_hand", operator::accept_loss::of_a_promotion_by_hand),
+    scenario("accept_loss_without_a_synchronous_commit", operator::accept_loss::without_a_synchronous_commit),
+    scenario("accept_loss_after_a_crash_without_standbys", operator::accept_loss::after_a_crash_without_standbys),
+    scenario("accept_loss_after_maintenance", operator::accept_loss::after_maintenance),
+    scenario("accept_loss_in_a_minority", operator::accept_loss::in_a_minority),
     scenario("switchover_despite_findings", operator::ignoring::switchover_despite_findings),
     scenario("broken_diverged_and_refused", operator::broken::diverged_and_refused),
     scenario("broken_diverged_and_running", operator::broken::diverged_and_running),
@@ -628,6 +633,11 @@ pub(crate) const ALL: &[Scenario] = &[
         nodes: Some(two_nodes_with_a_quorum_device::NODES),
         example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
         ..scenario("accept_loss_after_booting_alone", operator::accept_loss::after_booting_alone)
+    },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
+        ..scenario("accept_loss_after_the_primary_boots_alone", operator::accept_loss::after_the_primary_boots_alone)
     },
     Scenario { spoils: true, ..scenario("report_without_secrets", operator::report::without_secrets) },
     Scenario { upgrades: true, fresh: true, ..scenario("drain_a_released_node", operator::drain::a_released_node) },

@@ -14,6 +14,7 @@ use crate::wait::{self, Seen};
 
 const LIMIT: Duration = Duration::from_secs(180);
 const ON: (&str, &str) = ("sync", "on");
+const STRICT: (&str, &str) = ("sync", "strict");
 const ROWS: usize = 50;
 
 /// The plan, once it overrules these refusals.
@@ -97,6 +98,11 @@ fn receive_again(lab: &Lab, standbys: [&String; 2]) -> Verdict {
     standbys.iter().try_for_each(|standby| lab.receive_again(standby))
 }
 
+/// As the command's warning advises.
+fn let_commits_go_on_alone(lab: &Lab) -> Verdict {
+    lab.run_somewhere(&["crm_resource", "-r", "pgsql", "-p", "sync", "-v", "on"]).map(drop)
+}
+
 fn expect_loss(lost: usize) -> Verdict {
     demand(lost > 0, "no row is lost, so the promotion was refused for nothing")
 }
@@ -143,6 +149,77 @@ pub(crate) fn of_a_stopped_node(lab: &Lab) -> Verdict {
     expect_loss(accept(lab, client, (old, ""), &["was stopped with WAL up to"])?)
 }
 
+/// The stopped standby has more than was acknowledged, and the one that is left has all acknowledged commits.
+pub(crate) fn without_a_synchronous_commit(lab: &Lab) -> Verdict {
+    let [old, one, other] = &lab.cast()?;
+    lab.use_sync(Rule::Any(2), &[("sync_standbys", "2"), STRICT])?;
+    let client = lab.patient_client()?;
+    client.wait_for_rows(ROWS)?;
+    lab.stop_receiving(one)?;
+    lab.sql(old, "set synchronous_commit = local; select pg_logical_emit_message(true, 'lab', '')")?;
+    lab.stop_standby(other)?;
+    lose_for_good(lab, old)?;
+    let plan = await_plan(lab, one, "", &["was stopped with WAL up to"])?;
+    demand(plan["may_lose_acknowledged"] == false, plan.to_string())?;
+    assert_says(&plan["warnings"].to_string(), &["commits will wait for another standby"])?;
+    let_commits_go_on_alone(lab)?;
+    accept(lab, client, (one, ""), &["was stopped with WAL up to"]).map(drop)
+}
+
+/// It starts again, but too few of the record's nodes can vouch for it.
+pub(crate) fn after_a_crash_without_standbys(lab: &Lab) -> Verdict {
+    let [old, one, other] = &lab.cast()?;
+    lab.use_sync(Rule::Any(1), &[STRICT])?;
+    let client = lab.patient_client()?;
+    client.wait_for_rows(ROWS)?;
+    // Pacemaker learns of all three at once. Otherwise the primary would take the standbys out of the record.
+    lab.set_property("maintenance-mode", "true")?;
+    lab.wait_until_idle()?;
+    lab.signal_server(old, "KILL")?;
+    lab.standby_mode(one, true)?;
+    lab.standby_mode(other, true)?;
+    lab.set_property("maintenance-mode", "false")?;
+    await_plan(lab, old, "", &["acknowledged commits"])?;
+    let_commits_go_on_alone(lab)?;
+    let lost = accept(lab, client, (old, ""), &["acknowledged commits"])?;
+    demand(lost == 0, format!("{lost} rows are lost"))
+}
+
+/// Two of three nodes are lost, and the last is given quorum by hand.
+pub(crate) fn in_a_minority(lab: &Lab) -> Verdict {
+    let [old, ahead, last] = &lab.cast()?;
+    let client = lab.writing_client()?;
+    client.wait_for_rows(ROWS)?;
+    lab.stop_receiving(last)?;
+    client.wait_for_rows(ROWS)?;
+    lose_for_good(lab, old)?;
+    lose_for_good(lab, ahead)?;
+    lab.wait_until_alone_as_standby(last)?;
+    lab.run(last, &["corosync-quorumtool", "-e", "1"])?;
+    expect_loss(accept(lab, client, (last, ""), &["half of the nodes"])?)
+}
+
+/// The standbys are stopped by hand, and the primary writes on unmonitored until its node is lost.
+pub(crate) fn after_maintenance(lab: &Lab) -> Verdict {
+    let [old, one, other] = &lab.cast()?;
+    let client = lab.writing_client()?;
+    client.wait_for_rows(ROWS)?;
+    lab.set_property("maintenance-mode", "true")?;
+    lab.wait_until_idle()?;
+    for standby in [one, other] {
+        lab.signal_postmaster(standby, "INT")?;
+        wait::until_true("the shutdown", LIMIT, || Ok(lab.type_in(standby, "pgrep -x postgres")?.code == 1))?;
+        lab.run(standby, &["crm_resource", "--refresh", "-r", "pgsql", "-N", standby])?;
+    }
+    await_disqualification(lab, &[one, other])?;
+    client.wait_for_rows(ROWS)?;
+    lose_for_good(lab, old)?;
+    lab.wait_until("the loss of the node", LIMIT, |state| !state.online.contains(old))?;
+    assert_says(&lab.expect(one, "pgbaton accept-loss --yes", &[107])?, &["until it is fenced"])?;
+    lab.set_property("maintenance-mode", "false")?;
+    expect_loss(accept(lab, client, (one, ""), &["a period without monitors"])?)
+}
+
 /// It cannot be started again.
 pub(crate) fn of_a_crashed_primary(lab: &Lab) -> Verdict {
     let [old, one, other] = &lab.cast()?;
@@ -171,17 +248,33 @@ pub(crate) fn of_a_timeline(lab: &Lab) -> Verdict {
     demand(lab.timeline(away)? > lost_timeline, "the lost primary's timeline ID is used again")
 }
 
-/// Somebody has lost patience, and the rows written since then are to stay.
-pub(crate) fn after_a_promotion_by_hand(lab: &Lab) -> Verdict {
-    let [old, by_hand, other] = &lab.cast()?;
-    let client = write_alone(lab, [by_hand, other])?;
-    await_disqualification(lab, &[by_hand, other])?;
+/// Somebody has lost patience. The second standby has more WAL. Also returns the client of the rows written since.
+fn promote_by_hand(lab: &Lab, old: &str, standbys: [&String; 2], by_hand: &str) -> Result<(Client, i32)> {
+    let client = write_alone(lab, standbys)?;
+    await_disqualification(lab, &standbys)?;
     lose_for_good(lab, old)?;
-    await_plan(lab, other, "", &["it lacks what was written after"])?;
+    await_plan(lab, standbys[1], "", &["it lacks what was written after"])?;
     lab.sql(by_hand, "select pg_promote()")?;
     let own = lab.insert_rows(by_hand, ROWS)?;
-    receive_again(lab, [by_hand, other])?;
-    await_plan(lab, other, by_hand, &["that no promotion by Pacemaker made"])?;
+    receive_again(lab, standbys)?;
+    await_plan(lab, standbys[1], by_hand, &["that no promotion by Pacemaker made"])?;
+    Ok((client, own))
+}
+
+/// The node with the most WAL was promoted by hand, and its side is given up.
+pub(crate) fn of_a_promotion_by_hand(lab: &Lab) -> Verdict {
+    let [old, other, by_hand] = &lab.cast()?;
+    let (client, own) = promote_by_hand(lab, old, [other, by_hand], by_hand)?;
+    expect_loss(accept(lab, client, (other, ""), &["it lacks what was written after"])?)?;
+    demand(lab.numbers_on(other, own)?.is_empty(), "the rows that were written by hand are there")?;
+    lab.wait_for_failure("start", by_hand)?;
+    assert_says(&lab.expect(other, "pgbaton status", &[1])?, &[&format!("pgbaton reinit {by_hand}")])
+}
+
+/// The rows written since then are to stay.
+pub(crate) fn after_a_promotion_by_hand(lab: &Lab) -> Verdict {
+    let [old, by_hand, other] = &lab.cast()?;
+    let (client, own) = promote_by_hand(lab, old, [by_hand, other], by_hand)?;
     let usual = lab.expect(other, "pgbaton accept-loss --dry-run", &[0])?;
     assert_says(
         &usual,
@@ -252,4 +345,19 @@ pub(crate) fn after_booting_alone(lab: &Lab) -> Verdict {
     let plan = await_plan(lab, standby, "", &["came back"])?;
     assert_says(&plan["warnings"].to_string(), &[&format!("start {old} only while {standby} is running")])?;
     expect_loss(accept(lab, client, (standby, ""), &["came back"])?)
+}
+
+/// Both nodes lose power at once. The primary cannot know that the other has not replaced it.
+pub(crate) fn after_the_primary_boots_alone(lab: &Lab) -> Verdict {
+    let [old, standby] = &lab.cast()?;
+    let client = lab.writing_client()?;
+    client.wait_for_rows(ROWS)?;
+    lab.wait_until_idle()?;
+    lab.flush_disks();
+    lose_for_good(lab, standby)?;
+    lab.power_off(old)?;
+    lab.power_on(old)?;
+    wait::until_true("Pacemaker", LIMIT, || Ok(lab.state_seen_by(old).is_ok()))?;
+    let lost = accept(lab, client, (old, ""), &["came back alone"])?;
+    demand(lost == 0, format!("{lost} rows are lost"))
 }
