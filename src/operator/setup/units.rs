@@ -51,7 +51,8 @@ pub(super) fn retire(server: &Server, runner: &Runner) -> Result<(), Error> {
 /// The same, but it goes on running. An active unit would stop it at a shutdown, and after each restart by the agent.
 pub(super) fn release(server: &Server, runner: &Runner) -> Result<(), Error> {
     if let Some(unit) = server.own_service() {
-        stop_unit(runner, &unit, "ExecStop=\nExecStopPost=\nKillMode=none\n")?;
+        // systemd removes a unit's `PIDFile`, and a server shuts down when it misses its `postmaster.pid`.
+        stop_unit(runner, &unit, "ExecStop=\nExecStopPost=\nKillMode=none\nPIDFile=\n")?;
     }
     keep_from_systemd(server, runner)
 }

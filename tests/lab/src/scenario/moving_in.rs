@@ -33,6 +33,10 @@ const BY_HAND: &str = r#"cd /; n=node${HOSTNAME#srv}; systemctl stop postgresql@
     runuser -u postgres -- pg_basebackup -c fast -NRC -S $n -d "host=srv1 user=repmgr application_name=$n" -D /var/lib/postgresql/$V/main
     systemctl start postgresql@$V-main"#;
 
+/// As in many units that were written by hand. systemd reads only the file's first line.
+const OWN_PID_FILE: &str = r#"printf '%s\n' [Service] PIDFile=/var/lib/postgresql/$V/main/postmaster.pid |
+    install -D /dev/stdin /etc/systemd/system/postgresql@$V-main.service.d/own.conf; systemctl daemon-reload"#;
+
 const REPMGR: &str = r#"n=${HOSTNAME#srv}; printf '%s\n' node_id=$n "node_name='node$n'" "data_directory='/var/lib/postgresql/$V/main'" \
         "conninfo='host=srv$n user=repmgr dbname=repmgr connect_timeout=2'" use_replication_slots=yes failover=automatic \
         "promote_command='repmgr standby promote'" "follow_command='repmgr standby follow --upstream-node-id=%n'" \
@@ -126,7 +130,7 @@ fn debians_servers(lab: &Lab, library: &str) -> Verdict {
 pub(super) fn of_plain_servers(lab: &Lab) -> Verdict {
     debians_servers(lab, "")?;
     let data = lab.plan.pgdata().display().to_string();
-    everywhere(&only(lab, &["srv2"]), BY_HAND)?;
+    everywhere(&only(lab, &["srv2"]), &format!("{OWN_PID_FILE}; {BY_HAND}"))?;
     everywhere(&only(lab, &["srv3"]), &format!("touch {data}/standby.signal; systemctl restart postgresql@$V-main"))?;
     set(lab, "synchronous_standby_names = 'FIRST 1 (node2, node3)'")?;
     set(lab, "max_slot_wal_keep_size = '1GB'")?;
