@@ -15,8 +15,10 @@ use super::server::Server;
 use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::Identity;
 use super::units;
+use crate::instance::address;
 use crate::instance::prepared::tls_directory;
 use crate::operator::error::{Error, Exit, refused};
+use crate::policy::listening;
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::setup::admission::own_beginnings;
 use crate::policy::setup::configuration::{Encryption, copying_slot, joining_slot};
@@ -55,8 +57,14 @@ impl Adoption<'_> {
         first::check_files(server)?;
         let stream = self.check_belongs()?;
         self.check_replay()?;
-        self.check_commits(&stream)?;
         let (manager, found, rules) = (Manager::paused(server)?, Found::asked(server, role)?, self.rules()?);
+        if listening::lack(found.value("listen_addresses"), &[], false).is_some() {
+            return Err(refused(
+                "no other node could reach this standby, since it listens only on the loopback interface; set \
+                 listen_addresses = '*', and restart it",
+            ));
+        }
+        self.check_commits(&stream)?;
         first::warn_of_pending(runner, &found.needs_restart());
         if let Some(manager) = &manager {
             manager.stop(runner)?;
@@ -135,14 +143,15 @@ impl Adoption<'_> {
         Ok(Some(Stream { conninfo: conninfo?, name: name.to_owned(), slot: slot? }))
     }
 
-    /// Whether the primary sends to a standby of this name, and role.
+    /// Whether the primary sends to a standby of this name and role on this machine. By default all have the same name.
     fn is_served(&self, name: &str, role: Option<&str>) -> Result<bool, Error> {
         let of_role = role.map(|role| format!("AND usename = {}", quoted(role))).unwrap_or_default();
         let sql = format!(
-            "SELECT 1 FROM pg_stat_replication WHERE application_name = {} AND flush_lsn IS NOT NULL {of_role}",
+            "SELECT host(client_addr) FROM pg_stat_replication \
+             WHERE application_name = {} AND flush_lsn IS NOT NULL {of_role}",
             quoted(name)
         );
-        Ok(!self.source.query(&sql)?.trim().is_empty())
+        Ok(self.source.query(&sql)?.lines().any(|client| client.parse().is_ok_and(address::is_local)))
     }
 
     /// PostgreSQL reconnects only once it has replayed the WAL that it has, and confirms no commit until then.

@@ -126,6 +126,20 @@ fn debians_servers(lab: &Lab, library: &str) -> Verdict {
     everywhere(lab, &format!("LIBRARY={library}; {PRIMARY}"))
 }
 
+/// srv3 has these settings for one attempt.
+fn is_refused_with(lab: &Lab, settings: &str, words: &str) -> Verdict {
+    let restart_after = |change: &str| {
+        let line = format!("cd /var/lib/postgresql/$V/main; {change}; systemctl restart postgresql@$V-main");
+        everywhere(&only(lab, &["srv3"]), &line)
+    };
+    restart_after(&format!("cp postgresql.auto.conf /root; echo \"{settings}\" >>postgresql.auto.conf"))?;
+    wait::until_true("its stream", LIMIT, || {
+        Ok(lab.sql("srv3", "select status from pg_stat_wal_receiver")? == "streaming")
+    })?;
+    says(lab, "srv3", FROM, 107, &[words])?;
+    restart_after("cp /root/postgresql.auto.conf .")
+}
+
 /// Standbys that were made by hand, under other names than their nodes'.
 pub(super) fn of_plain_servers(lab: &Lab) -> Verdict {
     debians_servers(lab, "")?;
@@ -144,6 +158,10 @@ pub(super) fn of_plain_servers(lab: &Lab) -> Verdict {
     lab.sql("srv3", "select pg_wal_replay_pause()")?;
     says(lab, "srv3", FROM, 107, &["its replay is paused"])?;
     lab.sql("srv3", "select pg_wal_replay_resume()")?;
+    is_refused_with(lab, "listen_addresses = localhost", "listens only on the loopback interface")?;
+    let cascaded = "primary_slot_name = ''\nprimary_conninfo = 'host=srv2 user=repmgr application_name=node2'";
+    is_refused_with(lab, cascaded, "streams from srv2")?;
+    await_standbys(lab, "repmgr")?;
 
     undisturbed(lab, || {
         let (prepare, _) = steps.rsplit_once("\n\n").unwrap_or_default();
