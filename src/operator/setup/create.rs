@@ -278,14 +278,14 @@ fn go_on(
 
 fn parameters(
     first: &First,
-    (sync, has_standbys): (&str, bool),
+    (Arguments { sync, nodes, .. }, has_standbys): (&Arguments, bool),
     Shared { mut settings, hba }: Shared,
 ) -> Result<Vec<(&'static str, String)>, Error> {
     let First { server, layout, .. } = first;
     // Adopted standbys name the primary, since the address does not exist yet.
     let needs_name = has_standbys || !first.listens_at_address()?;
     let follow = if needs_name && matches!(layout, Layout::Address(_)) { "promoted" } else { "" };
-    let count = if has_standbys { takeover::synchronous_standbys(server)?.max(1) } else { 1 };
+    let count = if has_standbys { takeover::synchronous_standbys(server)?.min(nodes.len() - 1).max(1) } else { 1 };
     // Without an address to lose, a server that restarts by itself would show commits that no standby has.
     if sync != "off" && (needs_name || !matches!(layout, Layout::Address(_))) {
         settings.set("restart_after_crash=off").map_err(refused)?;
@@ -385,7 +385,7 @@ impl<'a> Plan<'a> {
         // A site's primary needs the ticket, and its leader another upstream.
         let adopts =
             server.runs() && (has_standbys || server.paths.has_user_data()) && !matches!(layout, Layout::Site(..));
-        let parameters = parameters(first, (&arguments.sync, has_standbys), shared)?;
+        let parameters = parameters(first, (arguments, has_standbys), shared)?;
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
             others().try_for_each(|node| check_copy(first, node))?;

@@ -76,15 +76,16 @@ pub(super) fn finish(
             .map_err(|error| error.to_string())
     })?;
     runner.wait("Pacemaker would leave them as they are", LIMIT / 4, || Ok(disturbance(&look(options)?)))?;
-    let count = synchronous_standbys(server)?;
+    let before = synchronous_standbys(server)?;
+    let count = before.min(standbys.len());
     runner.in_one_piece(|| {
         // The agent keeps the standbys of a setting that is its own. Otherwise it begins with none.
-        if (1..=standbys.len()).contains(&count) {
+        if count > 0 {
             let names = StandbyNames::new(SyncMethod::Any, count, standbys.to_vec());
             runner.apply("hand synchronous_standby_names over", &names.to_string(), || {
                 sync::set(&server.instance, &names, soon()).map_err(|error| error.to_string())
             })?;
-        } else if count > 0 {
+        } else if before > 0 {
             runner.warn("commits wait for standbys that are no nodes; they go on without them, until the nodes stream");
         }
         let path = format!("//meta_attributes[@id=\"{}\"]", Place::pause_set(resource));
