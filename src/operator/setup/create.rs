@@ -121,8 +121,15 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
                 if !foundation.is_empty() {
                     add_fencing(runner, arguments, cib, &first.name, foundation)?;
                 }
+                let mut is_paused = cib.definition(&resource).is_some_and(|it| takeover::is_unfinished(&it));
+                // After a reboot there is no server to adopt, and its unit is masked.
+                if is_paused && !first.server.runs() {
+                    Manager::check_absent(&first.server)?;
+                    takeover::end_pause(runner, &resource)?;
+                    is_paused = false;
+                }
                 standbys::await_server(runner, options, &first.name, arguments.wait)?;
-                cib.definition(&resource).is_some_and(|definition| takeover::is_unfinished(&definition))
+                is_paused
             }
             None => {
                 let plan = Plan::check(runner, arguments, &resource, (first, foundation), cib)?;

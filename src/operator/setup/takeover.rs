@@ -88,9 +88,13 @@ pub(super) fn finish(
         } else if before > 0 {
             runner.warn("commits wait for standbys that are no nodes; they go on without them, until the nodes stream");
         }
-        let path = format!("//meta_attributes[@id=\"{}\"]", Place::pause_set(resource));
-        runner.run("let Pacemaker manage the servers", Call::of("cibadmin --delete --xpath").arg(path))
+        end_pause(runner, resource)
     })
+}
+
+pub(super) fn end_pause(runner: &Runner, resource: &str) -> Result<(), Error> {
+    let path = format!("//meta_attributes[@id=\"{}\"]", Place::pause_set(resource));
+    runner.run("let Pacemaker manage the servers", Call::of("cibadmin --delete --xpath").arg(path))
 }
 
 fn unfound(overview: &Overview, primary: &NodeName, standbys: &[NodeName]) -> Option<String> {
