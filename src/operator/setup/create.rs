@@ -155,6 +155,10 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         if !first.listens_at_address()? {
             runner.warn(&format!("the servers do not listen at {hosts} yet; run pgbaton restart before clients move"));
         }
+        if is_paused && !first.server.is_rewindable()? {
+            runner
+                .warn("the server lacks wal_log_hints, and could not be rewound after a failover; run pgbaton restart");
+        }
         Ok(format!("The cluster runs, and clients connect to {hosts}. Next, on every node: pgbaton doctor"))
     })
 }

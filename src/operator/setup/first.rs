@@ -86,10 +86,18 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
         configure(runner, server, (wish.role, &admission.lines), &encryption, &encryption.added_to(&conninfo))?;
         match at_start.is_empty() {
             true => runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?,
-            false => server.restart(runner)?,
+            false => restart(runner, server)?,
         }
         create_role(runner, server, wish, found.has_role)
     })
+}
+
+/// A server that `create` will adopt is spared a second restart for `wal_log_hints`.
+fn restart(runner: &Runner, server: &Server) -> Result<(), Error> {
+    if server.runs() && server.paths.has_user_data() && !server.is_rewindable()? {
+        runner.run("let it be rewound", server.psql().args(["-c", "ALTER SYSTEM SET wal_log_hints = on"]))?;
+    }
+    server.restart(runner)
 }
 
 pub(super) fn warn_of_pending(runner: &Runner, settings: &[&str]) {

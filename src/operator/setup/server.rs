@@ -140,6 +140,11 @@ impl Server {
         Ok(settings::read(&self.instance, names, soon()).map_err(refused)?.into_iter().collect())
     }
 
+    /// The agent sees to that at each of its starts, but an adopted server has not had one.
+    pub(super) fn is_rewindable(&self) -> Result<bool, Error> {
+        Ok(self.query("SELECT 'on' IN (current_setting('data_checksums'), current_setting('wal_log_hints'))")? == "t")
+    }
+
     /// The directory of the socket, and the port.
     pub(super) fn socket(&self) -> (String, u16) {
         let running =

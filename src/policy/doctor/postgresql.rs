@@ -79,10 +79,14 @@ pub(crate) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let hints = facts.values("wal_log_hints", sheet);
     for (node, checksums) in facts.values("data_checksums", sheet) {
         if checksums == "off" && hints.contains(&(node, "off")) {
-            sheet.warn(format!(
-                "{node} has neither data checksums nor wal_log_hints, so it cannot be rewound; remove wal_log_hints \
-                 from start_opts, and let the cluster restart it"
-            ));
+            let cause = format!("{node} has neither data checksums nor wal_log_hints, so it cannot be rewound");
+            if facts.parameters.start_opts.replace('-', "_").contains("wal_log_hints") {
+                sheet.warn(format!("{cause}; remove wal_log_hints from start_opts, and let the cluster restart it"));
+            } else {
+                sheet
+                    .warn(format!("{cause} until the agent has started it"))
+                    .cure(facts.own(&format!("restart {node}")));
+            }
         }
     }
     if let groups @ [_, _] = &facts.grouped("data_checksums", sheet)[..] {
