@@ -26,6 +26,9 @@ pub(in crate::operator) struct Arguments {
     /// Go back to the old version, also after the commit
     #[arg(long, conflicts_with_all = ["to", "check", "cancel", "set", "bindir", "pgdata", "no_link", "no_pause"])]
     pub(super) rollback: bool,
+    /// Roll back although the new version has written
+    #[arg(long, requires = "rollback", conflicts_with_all = ["to", "cancel"])]
+    pub(super) give_up_writes: bool,
     /// A setting for the new version, such as its archive command
     #[arg(long, value_name = "NAME=VALUE")]
     pub(super) set: Vec<String>,

@@ -142,6 +142,7 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
         timeline,
         serving: progress::serving(status),
         new_data_here: rollback::new_data(&run.instance, run.context.options.deadline(60)),
+        are_writes_given_up: run.arguments.give_up_writes,
         has_whole_old_data: old_data.is_some(),
         others_with_old_data: others_with_old_data(run, way_back),
     })
@@ -165,18 +166,19 @@ fn others_with_old_data<'a>(run: &'a Run<'_>, way_back: &WayBack) -> Vec<&'a Nod
 fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss) {
     let (out, to) = (run.context.out, way_back.to);
     let say = |text: &str| out.labelled(Tone::Plain, "plan  ", text);
+    let has_primary = run.overview.status.promoted().is_some();
+    let advice = if has_primary { "" } else { "; if its last primary can be started, do that instead" };
     match loss {
         Loss::Nothing => say(&format!("PostgreSQL {to} has acknowledged no write, so nothing of it is given up")),
         Loss::AllSinceCommit => run.warn(&format!(
-            "this gives up whatever PostgreSQL {to} has acknowledged since {} UTC; if its last primary can be started, \
-             do that instead",
+            "this gives up whatever PostgreSQL {to} has acknowledged since {} UTC{advice}",
             Moment(way_back.at).plain()
         )),
     }
     say(&format!("each node keeps what it has of PostgreSQL {to} aside, and takes its old data back or is cloned"));
     let has_copy = |it: &&Member| it.role.is_some() && !rules::is_empty(it);
     if let Some(Member { name, .. }) = run.overview.status.members.iter().find(has_copy) {
-        if loss == Loss::AllSinceCommit {
+        if loss == Loss::AllSinceCommit && !has_primary {
             let program = run.context.program();
             run.warn(&format!("{name} has a copy of the new database; to go on with that, see {program} explain"));
         }

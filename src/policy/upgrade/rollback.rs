@@ -4,7 +4,7 @@
 //! |---|---|
 //! | has not been let start | gives up nothing |
 //! | has its last primary here, whose WAL changes no row | gives up nothing |
-//! | has it here, with such a change | is refused |
+//! | has it here, with such a change | is refused, unless the administrator gives up all since the commit |
 //! | has it on another node that is present, and no promotion | gives up nothing |
 //! | has it on such a node otherwise | is for that node to judge |
 //! | has lost it, and another node serves | is refused |
@@ -61,6 +61,8 @@ pub(crate) struct Facts<'a> {
     /// A node that is promoted, or follows a primary.
     pub(crate) serving: Option<&'a NodeName>,
     pub(crate) new_data_here: NewData,
+    /// By `--give-up-writes`.
+    pub(crate) are_writes_given_up: bool,
     /// Whether this node has it, or another has vouched for it.
     pub(crate) has_whole_old_data: bool,
     /// The other present nodes that should have that.
@@ -77,7 +79,7 @@ pub(crate) enum Loss {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error(
-        "the new version has taken writes, which only its database has; see \"The way back\" in pgbaton-upgrades(7)"
+        "the new version has taken writes, be it only the statistics; to go back without them, add --give-up-writes"
     )]
     Written,
     #[error("only {0} can tell whether the new version has taken writes; run the command there")]
@@ -116,6 +118,7 @@ pub(crate) fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     }
     if facts.last_primary == facts.here {
         match facts.new_data_here {
+            NewData::Unwritten(_) | NewData::Written if facts.are_writes_given_up => return Ok(Loss::AllSinceCommit),
             // A higher one is that of another node's promotion.
             NewData::Unwritten(own) if facts.timeline <= own => return Ok(Loss::Nothing),
             NewData::Unwritten(_) | NewData::Written => return Err(Refusal::Written),
@@ -147,6 +150,7 @@ mod tests {
             timeline: Timeline(2),
             serving: None,
             new_data_here: NewData::Missing,
+            are_writes_given_up: false,
             has_whole_old_data: true,
             others_with_old_data: Vec::new(),
         };
@@ -172,6 +176,15 @@ mod tests {
         assert_eq!(there(NewData::Unwritten(Timeline(5)), 6), Err(Refusal::Written));
         assert_eq!(there(NewData::Written, 2), Err(Refusal::Written));
         assert_eq!(there(NewData::Missing, 2), Ok(Loss::AllSinceCommit));
+    }
+
+    #[test]
+    fn writes_are_given_up_only_on_the_primary() {
+        assert_eq!(verdict(|it, _| it.are_writes_given_up = true), Err(Refusal::KnownTo(node("srv1"))));
+        let there = verdict(|it, [primary, ..]| {
+            (it.here, it.new_data_here, it.are_writes_given_up) = (primary, NewData::Written, true);
+        });
+        assert_eq!(there, Ok(Loss::AllSinceCommit));
     }
 
     #[test]

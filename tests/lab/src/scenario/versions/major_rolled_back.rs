@@ -77,7 +77,8 @@ fn major_of(lab: &Lab) -> Result<String> {
     lab.sql(&lab.primary()?, "select current_setting('server_version_num')::int / 10000")
 }
 
-/// Before the new version has started, and before it has written. Then the next upgrade works, and stays.
+/// Before the new version has started, and before it has written. Then the next upgrade works, and stays until
+/// its writes are given up.
 pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     let (before, client) = set_up(lab)?;
     lab.finish(client)?;
@@ -106,5 +107,9 @@ pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     let primary = lab.primary()?;
     assert_is_upgraded(lab, &primary, &before, lab.patient_client()?)?;
     says(lab, &primary, ROLLBACK, 107, &["has taken writes"])?;
-    says(lab, &primary, UPGRADE, 0, &["runs PostgreSQL 17 already"])
+    says(lab, &primary, UPGRADE, 0, &["runs PostgreSQL 17 already"])?;
+
+    let give_up = format!("{ROLLBACK} --give-up-writes");
+    says(lab, &primary, &give_up, 0, &["this gives up whatever PostgreSQL 17 has acknowledged"])?;
+    assert_is_as_before()
 }
