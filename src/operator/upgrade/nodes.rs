@@ -207,9 +207,15 @@ pub(super) fn find_old_data(run: &Run<'_>, plan: &Plan) -> Option<NodeName> {
     let may_link = |member: &Member| {
         plan.method(&member.name) == Method::Link && !member.instance_state().is_some_and(|state| state.is_streaming())
     };
-    let vouches = |member: &&Member| ask_without_plan(run, &member.name, UpgradeStep::Vouch).is_ok();
-    let mut able = run.others().filter(|member| member.role.is_some() && !may_link(member));
-    able.find(vouches).map(|member| member.name.clone())
+    let mut refusals = Vec::new();
+    for member in run.others().filter(|member| member.role.is_some() && !may_link(member)) {
+        match ask_without_plan(run, &member.name, UpgradeStep::Vouch) {
+            Ok(()) => return Some(member.name.clone()),
+            Err(refusal) => refusals.push(refusal),
+        }
+    }
+    refusals.iter().for_each(|refusal| run.warn(&refusal.message));
+    None
 }
 
 /// The ID only tells the answer from earlier ones.

@@ -134,6 +134,8 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
     let is_in_place = old_data.is_some() && plan.old.data().is_dir();
     let timeline = timelines.max().unwrap_or(Timeline(1));
     let has_never_run = run.stage() == Some(Stage::Committed) && is_held(run) && is_in_place && timeline == Timeline(1);
+    // A standby links only from a primary.
+    let unlinked = if timeline == Timeline(1) { plan.linker.as_deref() } else { None };
     Ok(Facts {
         here: &run.node,
         was_released: !has_never_run,
@@ -144,12 +146,12 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
         new_data_here: rollback::new_data(&run.instance, run.context.options.deadline(60)),
         are_writes_given_up: run.arguments.give_up_writes,
         has_whole_old_data: old_data.is_some(),
-        others_with_old_data: others_with_old_data(run, way_back),
+        others_with_old_data: others_with_old_data(run, way_back, unlinked),
     })
 }
 
 /// A node publishes its list only once it streams, so one that lacks the new database should still have the old.
-fn others_with_old_data<'a>(run: &'a Run<'_>, way_back: &WayBack) -> Vec<&'a NodeName> {
+fn others_with_old_data<'a>(run: &'a Run<'_>, way_back: &WayBack, unlinked: Option<&str>) -> Vec<&'a NodeName> {
     let lists = reports::read_kept_entries(&run.context.cluster, &run.context.snapshot.cib);
     let whole = Some(KeptVersion { major: way_back.from, is_linked: false });
     let lists_it = |node: &NodeName| {
@@ -157,7 +159,8 @@ fn others_with_old_data<'a>(run: &'a Run<'_>, way_back: &WayBack) -> Vec<&'a Nod
     };
     let has_it = |member: &&Member| {
         let has_new_data = member.role.is_some() && member.instance_state().is_some_and(|it| it.is_streaming());
-        let was_to_keep = way_back.whole_on.contains(&member.name.to_string());
+        let was_to_keep =
+            way_back.whole_on.contains(&member.name.to_string()) || unlinked == Some(member.name.as_str());
         member.presence == Presence::Online && (lists_it(&member.name) || (was_to_keep && !has_new_data))
     };
     run.others().filter(has_it).map(|member| &member.name).collect()

@@ -88,6 +88,10 @@ pub(crate) enum Refusal {
     Serves(NodeName),
     #[error("this node lacks the whole old data; run the command on {0}")]
     OldDataOn(NodeName),
+    #[error(
+        "{0} has not confirmed that it has all of the old data; its instance has to run, see pgbaton kept list there"
+    )]
+    Unconfirmed(NodeName),
     #[error("no node that is present is known to have the whole old data; start one, or see pgbaton kept list on each")]
     NoOldData,
 }
@@ -104,8 +108,12 @@ pub(crate) fn is_empty(member: &Member) -> bool {
 
 pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     let loss = loss(facts)?;
+    // Any other node would refer to this one.
+    let is_only_judge =
+        facts.last_primary == facts.here && facts.is_last_primary_present && facts.timeline > Timeline(1);
     match facts.others_with_old_data.first() {
         _ if facts.has_whole_old_data => Ok(loss),
+        Some(node) if is_only_judge => Err(Refusal::Unconfirmed((*node).clone())),
         Some(node) => Err(Refusal::OldDataOn((*node).clone())),
         None => Err(Refusal::NoOldData),
     }
@@ -185,6 +193,15 @@ mod tests {
             (it.here, it.new_data_here, it.are_writes_given_up) = (primary, NewData::Written, true);
         });
         assert_eq!(there, Ok(Loss::AllSinceCommit));
+    }
+
+    #[test]
+    fn the_primary_refers_to_no_node_that_would_refer_back() {
+        let there = verdict(|it, [primary, _, whole]| {
+            (it.here, it.new_data_here, it.has_whole_old_data) = (primary, NewData::Unwritten(Timeline(2)), false);
+            it.others_with_old_data.push(whole);
+        });
+        assert_eq!(there, Err(Refusal::Unconfirmed(node("srv3"))));
     }
 
     #[test]
