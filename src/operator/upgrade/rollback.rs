@@ -14,7 +14,7 @@ use crate::policy::findings::gate::Operation;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::upgrade::plan::{Layout, Plan};
 use crate::policy::upgrade::progress::{self, Stage, Unfinished};
-use crate::policy::upgrade::rollback::{self as rules, Facts, Loss, WayBack};
+use crate::policy::upgrade::rollback::{self as rules, Facts, Loss, Refusal, WayBack};
 use crate::types::{KeptVersion, Moment, NodeName, Record, Role, Timeline};
 
 pub(super) fn run(run: &Run<'_>) -> Outcome {
@@ -50,7 +50,16 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     run.context.permit(&run.overview, Operation::StopAll).map_err(refused)?;
     let found = facts(run, way_back, &plan)?;
     let has_to_ask = !found.has_whole_old_data && found.last_primary == found.here && rules::loss(&found).is_ok();
-    let voucher = if has_to_ask { nodes::find_old_data(run, &plan) } else { None };
+    let is_repeated = run.stage() == Some(Stage::RollingBack);
+    let voucher = match (has_to_ask, is_repeated && is_held(run)) {
+        (false, _) => None,
+        (true, false) => nodes::find_old_data(run, &plan),
+        // The first run has asked before it stopped the instances, which cannot answer now.
+        (true, true) => found.others_with_old_data.first().copied().cloned(),
+    };
+    if let Err(elsewhere @ Refusal::KnownTo(_)) = rules::loss(&found) {
+        return Err(refused(elsewhere));
+    }
     let judge = |now: &Run<'_>| {
         let mut facts = facts(now, way_back, &plan)?;
         facts.has_whole_old_data |= voucher.as_ref().is_some_and(|node| is_online(now, node));
@@ -58,7 +67,7 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     };
     let loss = match judge(run) {
         Ok(loss) => loss,
-        Err(why) if run.stage() == Some(Stage::RollingBack) => return Err(go_on_with_new_version(run, run, &why)),
+        Err(why) if is_repeated => return Err(go_on_with_new_version(run, run, &why)),
         Err(why) => return Err(why),
     };
     if loss == Loss::AllSinceCommit {

@@ -17,6 +17,8 @@ use crate::scenario::setup::{only, says};
 use crate::wait::{self, Seen};
 
 const ROLLBACK: &str = "pgbaton upgrade --rollback --yes";
+const KILLED_ROLLBACK: &str = "pgbaton upgrade --rollback --yes &
+    until cibadmin -Q | grep -q 'value=.Stopped'; do kill -0 $! || exit; sleep 0.05; done; kill -KILL $!";
 const OLD_PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
 /// Pacemaker's recovery of a lost node, and two monitors of the others.
 const RECOVERY: Duration = Duration::from_secs(120);
@@ -99,6 +101,9 @@ pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     strike(lab, &primary, STARTING, KILL)?;
     lab.wait_for_full_strength_within(LIMIT)?;
     demand(linked(lab)?.len() == 2, "the primary and one standby should have linked")?;
+    says(lab, &other, ROLLBACK, 107, &[&format!("only {primary} can tell")])?;
+    says(lab, &primary, KILLED_ROLLBACK, 0, &[])?;
+    lab.wait_until("the stop", LIMIT, |state| state.promoted.is_empty() && state.unpromoted.is_empty())?;
     says(lab, &other, ROLLBACK, 107, &[&format!("only {primary} can tell")])?;
     says(lab, &primary, ROLLBACK, 0, &["nothing of it is given up"])?;
     assert_is_as_before()?;
