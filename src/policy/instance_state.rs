@@ -350,6 +350,11 @@ impl InstanceState {
         matches!(self.activity.group(), Group::Rebuilds | Group::Stalled | Group::GivenUp)
     }
 
+    /// Whether it has data of the cluster, which has diverged.
+    pub(crate) fn is_about_a_rewind(&self) -> bool {
+        matches!(self.activity, Activity::Rewinding | Activity::RewindingFails | Activity::CannotBeRewound)
+    }
+
     /// Whether the instance has a trouble that its server does not show to anybody else.
     pub(crate) fn has_hidden_trouble(&self) -> bool {
         self.activity.group() == Group::HiddenTrouble

@@ -103,7 +103,8 @@ pub(crate) fn may_have_database(status: &Status, node: &NodeName) -> bool {
 
 /// Whether its instance waits for a clone, or for the end of one.
 pub(crate) fn is_empty(member: &Member) -> bool {
-    member.role.is_some() && member.instance_state().is_some_and(|state| state.may_have_no_server())
+    member.role.is_some()
+        && member.instance_state().is_some_and(|state| state.may_have_no_server() && !state.is_about_a_rewind())
 }
 
 pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
@@ -145,7 +146,7 @@ pub(crate) fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::overview::sample::node;
+    use crate::policy::overview::sample::{changed, node};
 
     /// On srv3, which has the whole old data, after srv1 was promoted.
     fn verdict(change: impl for<'a> FnOnce(&mut Facts<'a>, [&'a NodeName; 3])) -> Result<Loss, Refusal> {
@@ -202,6 +203,13 @@ mod tests {
             it.others_with_old_data.push(whole);
         });
         assert_eq!(there, Err(Refusal::Unconfirmed(node("srv3"))));
+    }
+
+    #[test]
+    fn a_node_that_is_rewound_has_the_new_database() {
+        let standby = changed(&[]).status.members[1].clone();
+        let is_so = |state: &str| is_empty(&Member { state: Some(state.to_owned()), ..standby.clone() });
+        assert_eq!(["cloning", "rewinding", "cannot be rewound"].map(is_so), [true, false, false]);
     }
 
     #[test]
