@@ -25,11 +25,14 @@ pub(crate) fn switchover_and_back(lab: &Lab) -> Verdict {
     let [first, second, here] = lab.cast()?;
     let _slow = lab.slow_address("stop", Duration::from_secs(2))?;
     let client = lab.patient_client()?;
+    // The log also has the lines of earlier scenarios.
+    let refusals = || lab.server_log(&first).map(|log| log.matches("is active for PID").count());
+    let before = refusals()?;
     for to in [&second, &first] {
         lab.expect(&here, &format!("pgbaton switchover --to {to} --yes"), &[0])?;
         demand(lab.sql(to, CONFIRMING)? == "2", format!("the command has ended before both standbys of {to} count"))?;
     }
-    let refused = lab.server_log(&first)?.matches("is active for PID").count();
+    let refused = refusals()? - before;
     demand(refused == 0, format!("{first} has refused a standby its slot {refused} times"))?;
     let senders = "select count(*) from pg_stat_replication where application_name <> 'pgbaton'";
     wait::until_true("the end of the former primary's WAL senders", BEFORE_TIMEOUT, || {
