@@ -1736,7 +1736,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__upgrade)
-            opts="-y -r -h --to --check --cancel --rollback --set --bindir --pgdata --no-link --no-pause --wait --yes --ignore --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --to --check --cancel --rollback --give-up-writes --set --bindir --pgdata --no-link --no-pause --wait --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -404,15 +404,15 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_see
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "drain" -d 'Take a node out of service: move the primary away, let queries end, and stop it'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "return" -d 'Put a drained node back into service, and wait until it could take over'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l address -d 'On the first node: the free address that will follow the primary' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l from -d 'On the others: the primary to copy, with its paths and configuration' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l from -d 'On the others: the primary to copy, or that a standby follows' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l port -d 'That primary\'s port' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l waldir -d 'Put the copy\'s WAL into this directory' -r -F
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l network -d 'Admit replication from here; may be repeated [default: its own networks]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l network -d 'Admit replication from here; repeatable [default: own networks]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l role -d 'The replication role' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l name -d 'This node\'s name in the cluster [default: the host name]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-max-rate -d 'Copy at most so much per second, such as 50MB' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-compression -d 'Have the primary compress the copy: gzip, lz4, zstd, or with a level, zstd:3' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-command -d 'Instead of copying the primary: what restores a base backup into %p' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-compression -d 'Have the primary compress the copy: gzip, lz4, zstd or zstd:3' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l clone-command -d 'Instead of a copy: what restores a base backup into %p' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-cert -d 'This node\'s certificate, for its name and the virtual address' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-key -d 'Its key, without a passphrase' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-ca -d 'The authority by which the nodes verify each other' -r -F
@@ -528,6 +528,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l cib -d 'Read
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l check -d 'Check all nodes and rehearse, while clients work'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l cancel -d 'Go on with the old version, unless the upgrade is committed'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l rollback -d 'Go back to the old version, also after the commit'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l give-up-writes -d 'Roll back although the new version has written'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l no-link -d 'Clone all standbys, so that each keeps the old database whole'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l no-pause -d 'Do not pause PgBouncer'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s y -l yes -d 'Do not ask'
@@ -547,7 +548,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s y -l yes
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l since -d 'Where the logs begin: a time, or a span like 2h [default: 6h before their end]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l since -d 'Where the logs begin: a time, or a span like 2h [default: 6h before the end]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l until -d 'Where they end [default: now]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s o -l output -d 'The archive [default: pgbaton-report-NODE-TIME.tar.gz]' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
