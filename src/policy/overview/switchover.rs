@@ -145,7 +145,7 @@ pub(crate) fn awaited_of_standbys(before: &Overview, now: &Overview, to: &NodeNa
         if node != from && (is_delayed || before.is_paused(was)) {
             continue;
         }
-        let Some(member) = now.status.member(node.as_str()).filter(|member| now.streams(member)) else {
+        let Some(member) = now.status.member(node.as_str()).filter(|member| follows(before, now, member, to)) else {
             return Some(format!("{node} to stream from {to}"));
         };
         if is_delayed {
@@ -155,14 +155,27 @@ pub(crate) fn awaited_of_standbys(before: &Overview, now: &Overview, to: &NodeNa
             return Some(format!("{node} to get a promotion score"));
         }
         let was_dropped = is_meant_to_confirm(before, from, node) && !before.holds_commits(node);
-        let is_named =
-            |primary: &Server| !primary.senders.iter().any(|(it, state)| node.is_named(it) && state == "async");
+        // No senders at all means that they could not be listed.
+        let is_named = |primary: &Server| {
+            primary.senders.is_empty()
+                || primary.senders.iter().any(|(it, state)| node.is_named(it) && state != "async")
+        };
         let confirms = now.holds_commits(node) && now.server(to).is_none_or(is_named);
         if is_meant_to_confirm(now, to, node) && !was_dropped && !confirms {
             return Some(format!("{node} to be a synchronous standby"));
         }
     }
     None
+}
+
+/// A standby may still be connected to the demoted primary, and its agent's word may be from before the switchover. So
+/// that word is enough only where the servers cannot be asked.
+fn follows(before: &Overview, now: &Overview, standby: &Member, to: &NodeName) -> bool {
+    let has_new_timeline = match (now.server(&standby.name), now.server(to)) {
+        (Some(own), Some(primary)) => own.position.timeline == primary.position.timeline,
+        (None, _) | (_, None) => before.server(&standby.name).is_none() || before.server(to).is_none(),
+    };
+    has_new_timeline && now.streams(standby)
 }
 
 #[cfg(test)]
@@ -290,6 +303,11 @@ mod tests {
         assert_eq!(awaited(|_| (), |_| ()), "");
         assert_eq!(awaited(|_| (), shut_out), "srv3 to stream from srv2");
         assert_eq!(awaited(shut_out, shut_out), "");
+        assert_eq!(awaited(|_| (), |it| server(it, 2).position.timeline.0 -= 1), "srv3 to stream from srv2");
+        let unasked: Change = |it| it.servers[2].1 = Err(Silence::NotAsked(String::new()));
+        assert_eq!([awaited(|_| (), unasked), awaited(unasked, unasked)], ["srv3 to stream from srv2", ""]);
+        let one_sender: Change = |it| server(it, 1).senders = vec![("srv1".into(), "quorum".into())];
+        assert_eq!(awaited(|_| (), one_sender), "srv3 to be a synchronous standby");
         assert_eq!(awaited(|it| server(it, 2).delay = Some("1h".into()), shut_out), "");
         assert_eq!(awaited(|it| server(it, 2).is_paused = true, shut_out), "");
         assert_eq!(awaited(|_| (), |it| it.status.members[0].score = None), "srv1 to get a promotion score");
