@@ -66,6 +66,8 @@ pub(super) struct Handover {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Peer {
     Server,
+    /// A round trip takes as long as [`RETRY`], so the client waits twice as long for everything.
+    DistantServer,
     /// It stays where it is, so the client waits on its one connection.
     Pgbouncer,
 }
@@ -109,6 +111,11 @@ impl Client {
     /// A client that has written some rows.
     pub(super) fn writing(hosts: Vec<String>) -> Result<Self> {
         let client = Self::start(hosts)?;
+        client.wait_for_rows().map(|()| client)
+    }
+
+    pub(super) fn writing_from_afar(hosts: Vec<String>) -> Result<Self> {
+        let client = Self::connecting_to(Peer::DistantServer, hosts)?;
         client.wait_for_rows().map(|()| client)
     }
 
@@ -206,6 +213,7 @@ fn keep_connected(shared: &Arc<Shared>, host: &str) {
         connections.retain(|connection| !connection.is_finished());
         let patience = match shared.peer {
             Peer::Server => SILENCE * (1 << connections.len().min(8)),
+            Peer::DistantServer => SILENCE * (2 << connections.len().min(8)),
             Peer::Pgbouncer => LIMIT,
         };
         let (answered, answers) = mpsc::channel();
@@ -224,7 +232,8 @@ fn keep_connected(shared: &Arc<Shared>, host: &str) {
 /// Reports each answer of the server. When nobody listens any more, the row in progress is the last.
 fn write_rows(shared: &Shared, host: &str, answered: &Sender<()>) -> std::result::Result<(), postgres::Error> {
     let mut config = Config::new();
-    config.host(host).user("client").dbname("postgres").connect_timeout(RETRY);
+    let handshake = if shared.peer == Peer::DistantServer { 2 * RETRY } else { RETRY };
+    config.host(host).user("client").dbname("postgres").connect_timeout(handshake);
     if shared.peer == Peer::Pgbouncer {
         config.port(6432).user("postgres").password("pooled");
     }

@@ -3,12 +3,13 @@
 use serde::Serialize;
 
 use super::Measure::{
-    self, ColdStart, Command, Crash, NodeLoss, PgbenchLarge, PgbenchSmall, Pgbouncer, SevenNodes, Switchover,
+    self, ColdStart, Command, DistantNodeLoss, DistantSwitchover, NodeLoss, PgbenchLarge, PgbenchSmall, Pgbouncer,
+    SevenNodes, Switchover, WithoutAddress,
 };
-use super::contender::Contender::{self, Floor, Paf, Pgbaton, Shell, Synchronous};
+use super::contender::Contender::{self, Floor, Paf, Patroni, Pgbaton, Shell, Synchronous};
 use super::cost::Costs;
-use super::series::Series;
 use super::table::Table;
+use super::upgrade::OUTAGE_RATIO;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Goal {
@@ -34,28 +35,36 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let outage = |contender, measure: Measure| table.outages(contender, measure)?.median();
     let switchover = |ours, theirs| ratio(outage(ours, Switchover), outage(theirs, Switchover));
     let streaming = |contender| ratio(table.streaming(contender)?.median(), outage(contender, Switchover));
-    let fenced = |contender| ratio(table.parts(contender, NodeLoss)?.median(), table.parts(Floor, NodeLoss)?.median());
+    let fenced = |contender, measure: Measure| table.parts(contender, measure)?.median();
+    let near_floor = |what, time: &dyn Fn(Contender) -> Option<f64>| {
+        let of = |contender| ratio(time(contender), time(Floor));
+        all(what, [(of(Pgbaton), 1.5, "of the floor"), (of(Synchronous), 1.5, "with `sync=on`")])
+    };
+    let against_patroni = ratio(outage(Pgbaton, WithoutAddress), outage(Patroni, Switchover));
+    let upgrade = table.ratios.iter().find(|it| it.what == OUTAGE_RATIO);
+    let upgrade = upgrade.and_then(|it| ratio(it.measured.median(), it.baseline.median()));
     let growth = |contender| ratio(outage(contender, SevenNodes), outage(contender, Switchover));
     let memory = table.costs(Pgbaton).map(|costs| costs.primary.resident_mb().max(costs.standby.resident_mb()));
     let scaled = ratio(outage(Pgbaton, PgbenchLarge), outage(Pgbaton, PgbenchSmall));
     let command = ratio(outage(Pgbaton, Command), outage(Pgbaton, Switchover));
     let held = |contender| ratio(outage(contender, Pgbouncer), outage(contender, Command));
     vec![
-        all("Switchover", [(switchover(Pgbaton, Floor), 1.5, "of the floor")]),
-        all("The same with `sync=on`", [(switchover(Synchronous, Pgbaton), 1.2, "of `sync=off`")]),
+        near_floor("Switchover", &|it| outage(it, Switchover)),
+        near_floor("The same with 20 ms between the nodes", &|it| outage(it, DistantSwitchover)),
+        all("Switchover with `sync=on`", [(switchover(Synchronous, Pgbaton), 1.2, "of `sync=off`")]),
+        all("Switchover without an address", [(against_patroni, 0.6, "of Patroni")]),
         all("`pgbaton switchover`", [(command, 1.1, "of `crm_resource --move`")]),
         all(
             "Held by PgBouncer",
-            [(held(Pgbaton), 1.3, "of the command's outage"), (held(Synchronous), 1.3, "with `sync=on`")],
+            [(held(Pgbaton), 1.15, "of the command's outage"), (held(Synchronous), 1.15, "with `sync=on`")],
         ),
         all(
             "Until all standbys stream",
             [(streaming(Pgbaton), 2.0, "of the outage"), (streaming(Synchronous), 2.0, "with `sync=on`")],
         ),
-        all(
-            "Lost node, after fencing",
-            [(fenced(Pgbaton), 1.5, "of the floor"), (fenced(Synchronous), 1.5, "with `sync=on`")],
-        ),
+        near_floor("Lost node, after fencing", &|it| fenced(it, NodeLoss)),
+        near_floor("The same with 20 ms between the nodes", &|it| fenced(it, DistantNodeLoss)),
+        all("`pgbaton upgrade`", [(upgrade, 1.0, "of `pg_upgrade --link` and two switchovers")]),
         all("Seven nodes against three", [(ratio(growth(Pgbaton), growth(Floor)), 1.0, "of the floor's ratio")]),
         all("A monitor's CPU and memory", [(monitor_cpu(table, Paf), 0.05, "of PAF"), (memory, 10.0, "MB")]),
         all("pgbench at ten times the scale", [(scaled, 1.5, "of the small one")]),
@@ -65,20 +74,11 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
 /// The goals of the other measures, as far as those were taken.
 pub(super) fn judge_others(table: &Table) -> Vec<Goal> {
     let cold = |contender| table.parts(contender, ColdStart)?.median();
-    let crash = |contender| table.outages(contender, Crash)?.median();
     let minute = |contender| table.costs(contender)?.cpu_ms_per_minute(contender);
-    let elapsed = table.costs(Pgbaton).and_then(|costs| costs.standby.wall_ms.median());
-    let against_paf = ratio(
-        table.outages(Pgbaton, Switchover).and_then(Series::median),
-        table.outages(Paf, Switchover).and_then(Series::median),
-    );
     let goals = [
-        all("Switchover", [(against_paf, 0.3, "of PAF")]),
         all("A monitor's CPU", [(monitor_cpu(table, Shell), 0.1, "of the shell agent")]),
-        all("A standby's monitor, elapsed", [(elapsed, 15.0, "ms")]),
         all("CPU of a minute's monitors", [(ratio(minute(Pgbaton), minute(Paf)), 1.0, "of PAF")]),
         all("Cold start, after all nodes are online", [(ratio(cold(Pgbaton), cold(Paf)), 0.6, "of PAF")]),
-        all("Crash of the primary", [(crash(Pgbaton), 3000.0, "ms")]),
     ];
     goals.into_iter().filter(|goal| goal.met.is_some()).collect()
 }

@@ -37,7 +37,7 @@ use crate::harness::Lab;
 use crate::paths;
 use contender::Contender;
 use series::Ratio;
-use stage::Stage;
+use stage::{Setup, Stage};
 use table::{Findings, Table};
 
 /// pgbench's smaller scale. Its tables fit into the default `shared_buffers`; at ten times the scale they do not.
@@ -92,6 +92,9 @@ pub(crate) enum Measure {
     Throughput,
     MonitorAtRest,
     // In labs of their own.
+    DistantSwitchover,
+    DistantNodeLoss,
+    WithoutAddress,
     NodeLossUnderSbd,
     SevenNodes,
     SiteSwap,
@@ -99,7 +102,7 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
-    const OF_GOALS: [Self; 8] = [
+    const OF_GOALS: [Self; 12] = [
         Self::Monitor,
         Self::Switchover,
         Self::Command,
@@ -107,12 +110,16 @@ impl Measure {
         Self::NodeLoss,
         Self::PgbenchSmall,
         Self::PgbenchLarge,
+        Self::DistantSwitchover,
+        Self::DistantNodeLoss,
+        Self::WithoutAddress,
         Self::SevenNodes,
+        Self::Upgrade,
     ];
     /// The ways to switch over. Goals compare them, so they take turns.
     const WAYS: [Self; 3] = [Self::Switchover, Self::Command, Self::Pgbouncer];
     /// The switchover under other conditions, in which pgbaton's versions do not take turns.
-    const VARIANTS: [Self; 3] = [Self::PgbenchSmall, Self::PgbenchLarge, Self::SevenNodes];
+    const VARIANTS: [Self; 4] = [Self::PgbenchSmall, Self::PgbenchLarge, Self::WithoutAddress, Self::SevenNodes];
     /// Of all that manage PostgreSQL under Pacemaker.
     const OF_ALL_AGENTS: [Self; 5] = [Self::Monitor, Self::Switchover, Self::ColdStart, Self::Crash, Self::NodeLoss];
 
@@ -126,6 +133,9 @@ impl Measure {
             Self::Crash => "crash",
             Self::NodeLoss => "node loss",
             Self::NodeLossUnderSbd => "node loss under SBD",
+            Self::DistantSwitchover => "switchover of distant nodes",
+            Self::DistantNodeLoss => "loss of a distant node",
+            Self::WithoutAddress => "switchover without an address",
             Self::Status => "status",
             Self::Move => "move",
             Self::Rewind => "rewind",
@@ -140,11 +150,23 @@ impl Measure {
         }
     }
 
+    fn setup(self) -> Setup {
+        match self {
+            Self::DistantSwitchover | Self::DistantNodeLoss => Setup::Distant,
+            Self::WithoutAddress => Setup::WithoutAddress,
+            Self::NodeLossUnderSbd => Setup::Sbd,
+            Self::SevenNodes => Setup::SevenNodes,
+            _ => Setup::Usual,
+        }
+    }
+
     fn applies_to(self, contender: Contender) -> bool {
         match contender {
             Contender::Pgbaton | Contender::Synchronous | Contender::Earlier => true,
             Contender::Paf | Contender::Shell => Self::OF_ALL_AGENTS.contains(&self),
-            Contender::Floor => matches!(self, Self::Switchover | Self::NodeLoss | Self::SevenNodes),
+            Contender::Floor => {
+                matches!(self, Self::Switchover | Self::NodeLoss | Self::SevenNodes) || self.setup() == Setup::Distant
+            }
             Contender::Patroni | Contender::PatroniFast => matches!(self, Self::Switchover | Self::NodeLoss),
         }
     }
@@ -157,7 +179,7 @@ impl Measure {
             (Self::Monitor, Contender::Pgbaton) if asked > 3 && !args.goals => 2,
             (Self::Monitor, _) => 1,
             (Self::ColdStart, Contender::Shell) | (Self::Upgrade, _) => asked.min(3),
-            (Self::NodeLoss | Self::NodeLossUnderSbd, _) => {
+            (Self::NodeLoss | Self::NodeLossUnderSbd | Self::DistantNodeLoss, _) => {
                 args.losses.unwrap_or(if args.goals { asked.min(3) } else { asked })
             }
             _ if args.goals && (contender.is_patroni() || Self::VARIANTS.contains(&self)) => asked.min(3),
@@ -195,17 +217,16 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
         let ways: Vec<_> = its_measures.clone().filter(|measure| Measure::WAYS.contains(measure)).collect();
         for measure in its_measures {
             let rounds = measure.rounds(contender, args);
-            stage.fence_by_sbd(measure == Measure::NodeLossUnderSbd);
+            stage.set_up(measure.setup());
             if ways.first() == Some(&measure) {
                 measure_in_turn(&mut stage, &mut versions, &ways, rounds, &mut table)?;
             } else if ways.contains(&measure) {
                 continue;
-            } else if Measure::OF_ALL_AGENTS.contains(&measure) || measure == Measure::NodeLossUnderSbd {
+            } else if Measure::OF_ALL_AGENTS.contains(&measure)
+                || matches!(measure.setup(), Setup::Sbd | Setup::Distant)
+            {
                 measure_in_turn(&mut stage, &mut versions, &[measure], rounds, &mut table)?;
             } else if Measure::VARIANTS.contains(&measure) {
-                if measure == Measure::SevenNodes {
-                    stage.resize(7);
-                }
                 measure_in_turn(&mut stage, &mut [(contender, install.as_deref())], &[measure], rounds, &mut table)?;
             } else if measure == Measure::SiteSwap {
                 let round = |_: &mut Stage| sites::swap(&contender.wish(install.as_deref()), rounds);
@@ -287,14 +308,16 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
         Measure::NodeLoss if stage.contender.is_patroni() => {
             patroni::node_loss(&stage.lab()?, stage.contender, fraction(round, rounds))
         }
-        Measure::Switchover | Measure::SevenNodes => outage::switchover(stage),
+        Measure::Switchover | Measure::SevenNodes | Measure::DistantSwitchover | Measure::WithoutAddress => {
+            outage::switchover(stage)
+        }
         Measure::Command => outage::switchover_by_command(stage),
         Measure::Pgbouncer => outage::switchover_behind_pgbouncer(stage),
         Measure::PgbenchSmall => outage::switchover_under_pgbench(stage, SCALE),
         Measure::PgbenchLarge => outage::switchover_under_pgbench(stage, 10 * SCALE),
         Measure::ColdStart => outage::cold_start(stage),
         Measure::Crash => outage::crash(stage, fraction(round, rounds)),
-        Measure::NodeLoss | Measure::NodeLossUnderSbd => outage::node_loss(stage),
+        Measure::NodeLoss | Measure::NodeLossUnderSbd | Measure::DistantNodeLoss => outage::node_loss(stage),
         other => unexpected(format!("{} is no outage", other.title())),
     });
     if let Some(outcome) = outcome {

@@ -28,12 +28,12 @@ enum Mover {
 
 pub(super) fn switchover(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.rested_lab()?;
-    move_primary(&lab, stage.contender, Mover::CrmResource, Client::writing(lab.plan.client_hosts())?)
+    move_primary(&lab, stage.contender, Mover::CrmResource, stage.client(&lab)?)
 }
 
 pub(super) fn switchover_by_command(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.rested_lab()?;
-    move_primary(&lab, stage.contender, Mover::Pgbaton, Client::writing(lab.plan.client_hosts())?)
+    move_primary(&lab, stage.contender, Mover::Pgbaton, stage.client(&lab)?)
 }
 
 /// The parameter `pgbouncer` is set for this round alone, since it adds to the work of the agent.
@@ -49,7 +49,7 @@ pub(super) fn switchover_under_pgbench(stage: &mut Stage, scale: u32) -> Result<
     let lab = stage.filled_lab(scale)?;
     let load = lab.pgbench_at(&lab.a_standby()?, None)?;
     thread::sleep(LOAD_TIME);
-    let outcome = move_primary(&lab, stage.contender, Mover::CrmResource, Client::writing(lab.plan.client_hosts())?)?;
+    let outcome = move_primary(&lab, stage.contender, Mover::CrmResource, stage.client(&lab)?)?;
     load.stop().map(|()| outcome)
 }
 
@@ -97,7 +97,7 @@ fn move_primary(lab: &Lab, contender: Contender, mover: Mover, client: Client) -
 pub(super) fn crash(stage: &mut Stage, phase: f64) -> Result<Outcome> {
     let lab = stage.lab()?;
     let primary = lab.primary()?;
-    let client = Client::writing(lab.plan.client_hosts())?;
+    let client = stage.client(&lab)?;
     lab.wait_for_action(&primary, "monitor")?;
     thread::sleep(Duration::from_secs_f64(f64::from(stage.contender.promoted_interval()) * phase));
 
@@ -116,7 +116,7 @@ pub(super) fn node_loss(stage: &mut Stage) -> Result<Outcome> {
     let primary = lab.primary()?;
     // A node that boots beside the failover would be measured along.
     lab.stays_off_after_fencing(&primary)?;
-    let client = Client::writing(lab.plan.client_hosts())?;
+    let client = stage.client(&lab)?;
 
     let off = SystemTime::now();
     lab.power_off(&primary)?;
@@ -139,7 +139,7 @@ pub(super) fn node_loss(stage: &mut Stage) -> Result<Outcome> {
 /// The whole cluster is shut down in order, and all nodes get power at the same moment.
 pub(super) fn cold_start(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.lab()?;
-    drop(Client::writing(lab.plan.client_hosts())?);
+    drop(stage.client(&lab)?);
     shut_down(&lab)?;
     stage.clear_up_after_shutdown(&lab)?;
     lab.nodes().iter().try_for_each(|node| lab.power_off(node))?;

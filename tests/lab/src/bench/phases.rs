@@ -72,14 +72,15 @@ impl Phases {
         edges.extend([whole.begin, whole.end]);
         edges.sort();
         edges.dedup();
-        let address = begin_of(Phase::AddressStart, actions)?;
+        // Without an address, the client waits only for the promotion.
+        let last_step = begin_of(Phase::AddressStart, actions).or_else(|_| begin_of(Phase::Promote, actions))?;
         let mut phases = Self::default();
         for pair in edges.windows(2) {
             let (begin, end) = (pair[0], pair[1]);
             let running = actions.iter().filter(|action| action.span.begin <= begin && end <= action.span.end);
             let phase = match running.max_by_key(|action| (action.phase != Phase::OtherActions, action.span.end)) {
                 Some(action) => action.phase,
-                None if begin >= address => Phase::Client,
+                None if begin >= last_step => Phase::Client,
                 None => Phase::Pacemaker,
             };
             *phases.0.entry(phase).or_default() += Span { begin, end }.ms()?;

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::client::Client;
 use super::contender::Contender;
 use super::{cost, patroni};
 use crate::cluster::build::{self, Wish};
@@ -12,9 +13,9 @@ use crate::cluster::node_shell::{check_on, run_on, sql_on};
 use crate::cluster::state::{RESOURCE, State};
 use crate::error::Result;
 use crate::harness::{Lab, full_strength};
-use crate::package;
 use crate::profile::{Profile, SyncMode};
 use crate::wait::{self, Seen};
+use crate::{package, switch};
 
 /// From a definition that was just run to full strength.
 const FIRST_LIMIT: Duration = Duration::from_secs(90);
@@ -23,11 +24,23 @@ const PATIENCE: Duration = Duration::from_secs(25);
 const COMMAND_LIMIT: Duration = Duration::from_secs(20);
 const LOCK_OF_SHELL_AGENT: &str = "/var/lib/postgresql/agent/PGSQL.lock";
 
+/// How the cluster differs from the usual one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setup {
+    Usual,
+    /// A round trip takes 20 ms between two nodes, and 10 ms from the client.
+    Distant,
+    WithoutAddress,
+    Sbd,
+    SevenNodes,
+}
+
 #[derive(Debug)]
 pub(super) struct Stage {
     pub(super) contender: Contender,
     /// Whether `sync=on` and `sync=off` take turns.
     pub(super) switches_sync: bool,
+    setup: Setup,
     wish: Wish,
     lab: Option<Lab>,
     /// Since when all standbys are known to follow the primary.
@@ -41,6 +54,7 @@ impl Stage {
         Self {
             contender,
             switches_sync: false,
+            setup: Setup::Usual,
             wish: contender.wish(install),
             lab: None,
             whole_since: Instant::now(),
@@ -88,18 +102,26 @@ impl Stage {
         self.lab()
     }
 
-    /// Goes on in a new cluster of that many nodes.
-    pub(super) fn resize(&mut self, nodes: usize) {
-        self.wish.nodes = (1..=nodes).map(|number| format!("srv{number}")).collect();
+    /// Goes on in a new cluster, unless it is of that kind already.
+    pub(super) fn set_up(&mut self, setup: Setup) {
+        if setup == self.setup {
+            return;
+        }
+        let mut wish = self.contender.wish(self.wish.install.as_deref());
+        match setup {
+            Setup::Usual | Setup::Distant => {}
+            Setup::WithoutAddress => "three-nodes-without-vip".clone_into(&mut wish.example),
+            Setup::Sbd => wish.sbd = true,
+            Setup::SevenNodes => wish.nodes = (1..=7).map(|number| format!("srv{number}")).collect(),
+        }
+        (self.setup, self.wish) = (setup, wish);
         self.spoil();
     }
 
-    /// Goes on in a cluster that is fenced by watchdogs, or by devices.
-    pub(super) fn fence_by_sbd(&mut self, sbd: bool) {
-        if self.wish.sbd != sbd {
-            self.wish.sbd = sbd;
-            self.spoil();
-        }
+    /// A client that has written some rows.
+    pub(super) fn client(&self, lab: &Lab) -> Result<Client> {
+        let hosts = lab.plan.client_hosts();
+        if self.setup == Setup::Distant { Client::writing_from_afar(hosts) } else { Client::writing(hosts) }
     }
 
     fn mended_or_new(&mut self) -> Result<Lab> {
@@ -128,6 +150,11 @@ impl Stage {
         // A standby connects anew when it is given its slot.
         if lab.plan.has_slots() {
             lab.wait_for_slots()?;
+        }
+        if self.setup == Setup::Distant {
+            for node in lab.nodes() {
+                switch::order(&format!("wire {node} long"))?;
+            }
         }
         Ok(lab)
     }
@@ -257,7 +284,7 @@ fn missing_instances(lab: &Lab, contender: Contender, state: &State) -> Result<O
         && state.online.len() == count
         && state.promoted.len() == 1
         && state.unpromoted.len() == count - 1
-        && state.address.as_ref() == state.promoted.first();
+        && (!lab.plan.has_address() || state.address.as_ref() == state.promoted.first());
     if !whole {
         return Ok(Some(format!("{state:?}")));
     }

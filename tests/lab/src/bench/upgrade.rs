@@ -13,6 +13,8 @@ use crate::scenario::versions::major::{MIDDLE, OLD, renew_clients_table};
 use crate::scenario::versions::upgrades::install_everywhere;
 use crate::wait;
 
+pub(super) const OUTAGE_RATIO: &str =
+    "outage of `pgbaton upgrade` against `pg_upgrade --link` alone and two switchovers, ms";
 const ROWS: usize = 50;
 const LIMIT: Duration = Duration::from_secs(600);
 
@@ -37,7 +39,7 @@ struct Round {
 pub(super) fn measure(wish: &Wish, rounds: usize, scale: u32) -> Result<Vec<Ratio>> {
     let wish = Wish { version: Some(OLD), ..wish.clone() };
     let mut ratios = [
-        "outage of `pgbaton upgrade` against `pg_upgrade --link` alone and four switchovers, ms",
+        OUTAGE_RATIO,
         "that outage at ten times the scale against the small one, ms",
         "from its beginning until a failover is possible, at ten times the scale against the small one, ms",
     ]
@@ -50,7 +52,7 @@ pub(super) fn measure(wish: &Wish, rounds: usize, scale: u32) -> Result<Vec<Rati
                  pg_upgrade alone {alone:.0} ms, switchover {switchover:.0} ms"
             );
         }
-        ratios[0].add(small.outage, small.alone + 4.0 * small.switchover);
+        ratios[0].add(small.outage, small.alone + 2.0 * small.switchover);
         ratios[1].add(large.outage, small.outage);
         ratios[2].add(large.until_failover, small.until_failover);
     }

@@ -23,8 +23,9 @@ impl Wire {
         // Each holds for both directions.
         let flaw = match word {
             "slow" => ["-d", "10+4"],
+            "long" => ["-d", "5"],
             "lossy" => ["-l", "1"],
-            _ => return unexpected(format!("'{word}' is not one of slow, lossy")),
+            _ => return unexpected(format!("'{word}' is not one of slow, long, lossy")),
         };
         let mut wire = Wire { port: port.to_owned(), programs: Vec::new() };
         let [near, far] = net::make_detour(port)?;
