@@ -201,7 +201,7 @@ impl Reader<'_> {
     fn presence(&self, node: &Element) -> Presence {
         let words = [("unclean", Presence::Unclean), ("pending", Presence::Pending), ("online", Presence::Online)];
         match words.into_iter().find(|(word, _)| node.says(word)) {
-            _ if self.cib.root.at("status/node_state").is_empty() => Presence::Unknown,
+            _ if !has_status(self.cib) => Presence::Unknown,
             Some((_, presence)) => presence,
             None => Presence::Offline,
         }
@@ -275,9 +275,24 @@ fn failure(failure: &Element) -> FailedAction {
     }
 }
 
+/// A node that has just booted has entries of its own making, by which all nodes would be lost. Only a DC writes `join`.
+fn has_status(cib: &Cib) -> bool {
+    cib.root.at("status/node_state").iter().any(|state| !state.get("join").is_empty())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_has_no_status_before_it_has_joined() {
+        let has = |join: &str| {
+            let state =
+                format!("<node_state id='2' uname='srv2' in_ccm='true' crmd='online' expected='member' {join}/>");
+            has_status(&Cib { root: Element::parse(&format!("<cib><status>{state}</status></cib>")).unwrap() })
+        };
+        assert_eq!([has(""), has("join='member'")], [false, true]);
+    }
 
     #[test]
     fn only_an_overtaken_result_is_forgotten_and_only_during_a_reload() {
