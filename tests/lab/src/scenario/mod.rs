@@ -427,7 +427,10 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("accept_loss_of_a_timeline", operator::accept_loss::of_a_timeline),
     scenario("accept_loss_of_records_that_cannot_be_read", operator::accept_loss::of_records_that_cannot_be_read),
     scenario("accept_loss_after_a_promotion_by_hand", operator::accept_loss::after_a_promotion_by_hand),
-    scenario("accept_loss_of_wal_that_cannot_be_read", operator::accept_loss::of_wal_that_cannot_be_read),
+    Scenario {
+        spoils: true,
+        ..scenario("accept_loss_of_wal_that_cannot_be_read", operator::accept_loss::of_wal_that_cannot_be_read)
+    },
     scenario("accept_loss_of_a_promotion_by_hand", operator::accept_loss::of_a_promotion_by_hand),
     scenario("accept_loss_without_a_synchronous_commit", operator::accept_loss::without_a_synchronous_commit),
     scenario("accept_loss_after_a_crash_without_standbys", operator::accept_loss::after_a_crash_without_standbys),

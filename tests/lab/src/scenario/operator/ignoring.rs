@@ -19,6 +19,8 @@ pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
 
     let switchover = format!("pgbaton switchover --to {new} --yes --reason 'dying disk'");
     says(&format!("pgbaton switchover --to {banned} --yes --ignore next-start"), 107, &["[unpromotable]"])?;
+    // Without its configuration, that node cannot log in to the others, and has only their agents' word.
+    lab.wait_for_words(new, "streaming")?;
     lab.configure(old, "max_connections = 'many'")?;
     lab.change(&["crm_resource", "-r", "pgsql-clone", "--clear"])?;
     says(&format!("{switchover} --ignore behind"), 107, &["[next-start, which --ignore overrules]"])?;

@@ -11,7 +11,7 @@ use crate::scenario::Verdict;
 /// Each secret begins with `hush`.
 const IN_THE_CLUSTER: &str = r#"set -e
     pcs resource create other ocf:pacemaker:Dummy passwd=hush01 fake=hush02-has-no-name description=hush03 --force
-    pcs resource update other passwd=hush04 fake=hush05-has-no-name
+    pcs resource update other passwd=hush04 fake=hush05-has-no-name meta resource-stickiness=1
     crm_attribute --type nodes --node "$(uname -n)" --name bmc_password --update hush06
     attrd_updater --name api_token --update hush07
     attrd_updater --name api_token --update hush21
