@@ -200,6 +200,8 @@ pub(crate) fn restore_guard_of_commits(
     primary: &NodeName,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
+    // A node that is left empty could not tell that this record is about the new database, and would demand its votes.
+    claim::remove(cluster, deadline)?;
     if let Some(text) = &way_back.final_position {
         return complete(write_permanent(&left_name(cluster), primary, Some(text)), deadline);
     }
