@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use super::plan::Plan;
+use crate::cluster::parameter::has_pending_action;
 use crate::cluster::{preference, promotion_history};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused_unchanged};
@@ -251,6 +252,10 @@ impl Run<'_> {
 
 /// Whether Pacemaker plans no change of roles, and nothing for what follows the primary.
 pub(super) fn is_at_rest(now: &Context) -> bool {
+    // The plan leaves out a start that has begun.
+    if now.definition.followers.iter().any(|id| has_pending_action(&now.snapshot.cib, id)) {
+        return false;
+    }
     let Ok(mut plan) = now.plan_of(&now.snapshot.cib) else { return false };
     plan.retain(|step| now.definition.concerns(&step.resource) && !step.is_blocked);
     plan.iter().all(|step| step.resource == now.definition.resource && !step.ends_promoted && step.verb != "demote")
