@@ -185,6 +185,9 @@ pub(crate) fn slow_resolver(lab: &Lab) -> Verdict {
     let [primary, here, _] = lab.cast()?;
     lab.wait_until_all_is_well(&here)?;
     let _slow = lab.impose(Condition::SlowResolver, &here)?;
-    assert_says(&lab.expect(&here, "pgbaton status", &[0])?, &[&format!("{primary} is promoted,"), "name resolver"])?;
+    // On an idle machine the lookups just fit into the default timeout. Either way nobody is blamed.
+    lab.expect(&here, "pgbaton status", &[0])?;
+    let hurried = lab.expect(&here, "pgbaton --timeout 1 status", &[0])?;
+    assert_says(&hurried, &[&format!("{primary} is promoted,"), "name resolver"])?;
     assert_says(&lab.expect(&here, "pgbaton --timeout 10 status", &[0])?, &[&format!("{primary} takes writes")])
 }
