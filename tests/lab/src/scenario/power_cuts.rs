@@ -77,10 +77,11 @@ fn attempt(lab: &Lab, node: &str, line: &str, is_done: &dyn Fn() -> bool) -> Res
     })
 }
 
-/// A node that the others have missed is booted by its fencing.
+/// A node that the others have missed is booted by its fencing, once `create` has made its device.
 fn boot(lab: &Lab, node: &str) -> Verdict {
     let is_member = || lab.state().is_ok_and(|state| state.quorum && state.online.iter().any(|it| it == node));
-    if is_member() {
+    let has_device = || lab.run_somewhere(&["crm_resource", "--query-xml", "-r", &format!("fence_{node}")]).is_ok();
+    if is_member() && has_device() {
         wait::until_true("its fencing", LIMIT, || lab.has_power(node))?;
     }
     lab.power_on(node)?;
