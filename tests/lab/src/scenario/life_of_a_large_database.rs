@@ -1,16 +1,19 @@
-//! A database of `LAB_MEGABYTES` is cloned, failed over, rewound, cloned in place and upgraded. What each step takes is
-//! remarked; only the data is judged.
+//! A database of `LAB_MEGABYTES` becomes a cluster, and is cloned, failed over, rewound, cloned in place and upgraded.
+//! What each step takes is remarked; only the data is judged.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use super::Verdict;
+use super::readme_from_bare_machines::PASSWORDS;
+use super::setup::{FENCE, install_packages};
 use super::versions::major::{MIDDLE, renew_clients_table};
 use super::versions::upgrades::install_everywhere;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::sites::demand;
+use crate::node::power_cut::Disks;
 
 const MEGABYTES: u64 = 1000;
 /// Written before the standbys are waited for, so that they never lack more WAL than their slots hold.
@@ -31,26 +34,41 @@ struct Cost {
     peak_kilobytes: u64,
 }
 
+/// A single server is copied to two bare machines, and adopted.
+pub(super) fn create_with_a_large_database(lab: &Lab) -> Verdict {
+    install_packages(lab, "postgresql pacemaker pcs resource-agents")?;
+    let step = |node, line: &str| measure(lab, node, || type_patiently(lab, node, &format!("{PASSWORDS}\n{line}")));
+    let rows = fill(lab, "srv1", || Ok(()))?;
+    remark(lab, "node prepare --address", &step("srv1", "pgbaton node prepare --address 192.0.2.100 --yes")?, "");
+    for node in ["srv2", "srv3"] {
+        lab.flush_disks();
+        let cost = step(node, "pgbaton node prepare --from srv1 --yes")?;
+        let bare = bare_copy(lab, node, "srv1", "host=srv1 user=replicator")?;
+        remark(lab, "node prepare --from", &cost, &ratio(cost.time, bare));
+    }
+    remark(lab, "create", &step("srv1", &format!("pgbaton create srv1 srv2 srv3 --yes {FENCE}"))?, "");
+    lab.wait_for_full_strength()?;
+    assert_all_have(lab, rows)?;
+    lab.assert_no_failures()
+}
+
 pub(super) fn life_of_a_large_database(lab: &Lab) -> Verdict {
-    let megabytes = match std::env::var("LAB_MEGABYTES") {
-        Ok(text) => text.parse().or_else(|_| unexpected(format!("LAB_MEGABYTES is '{text}'; give a number")))?,
-        Err(_) => MEGABYTES,
-    };
     renew_clients_table(lab)?;
-    let rows = fill(lab, megabytes)?;
-    lab.remark(format!("\n{}", lab.sql(&lab.primary()?, "select pg_size_pretty(pg_database_size('postgres'))")?));
+    let rows = fill(lab, &lab.primary()?, || lab.wait_until_all_caught_up())?;
 
     let standby = lab.a_standby()?;
     reinit(lab, &standby, "")?;
     // The machine's disk is spared a fourth copy.
     let data = lab.plan.pgdata().display().to_string();
     type_patiently(lab, &standby, &format!("pgbaton kept remove --yes {data}.kept-*"))?;
+    trim(lab, &standby)?;
     assert_all_have(lab, rows)?;
 
     let old = fail_over_and_rewind(lab)?;
     assert_all_have(lab, rows)?;
 
     reinit(lab, &old, " --discard")?;
+    trim(lab, &old)?;
     assert_all_have(lab, rows)?;
     lab.assert_no_failures()?;
 
@@ -65,19 +83,24 @@ pub(super) fn life_of_a_large_database(lab: &Lab) -> Verdict {
 }
 
 /// Gives back the number of rows. They are frozen, so that no vacuum rewrites them during a later step.
-fn fill(lab: &Lab, megabytes: u64) -> Result<u64> {
-    let (primary, rows) = (lab.primary()?, megabytes * ROWS_OF_A_MEGABYTE);
-    lab.sql(&primary, "create table bulk (n bigint, filler text)")?;
+fn fill(lab: &Lab, primary: &str, await_standbys: impl Fn() -> Verdict) -> Result<u64> {
+    let megabytes = match std::env::var("LAB_MEGABYTES") {
+        Ok(text) => text.parse().or_else(|_| unexpected(format!("LAB_MEGABYTES is '{text}'; give a number")))?,
+        Err(_) => MEGABYTES,
+    };
+    let rows = megabytes * ROWS_OF_A_MEGABYTE;
+    lab.sql(primary, "create table bulk (n bigint, filler text)")?;
     let mut done = 0;
     while done < rows {
         let last = rows.min(done + AT_ONCE * ROWS_OF_A_MEGABYTE);
         let more = format!("select n, repeat(md5(n::text), 31) from generate_series({done} + 1, {last}) n");
-        lab.sql_within(&primary, &format!("insert into bulk {more}"), LIMIT)?;
-        lab.sql_within(&primary, "vacuum (freeze) bulk", LIMIT)?;
-        lab.wait_until_all_caught_up()?;
+        lab.sql_within(primary, &format!("insert into bulk {more}"), LIMIT)?;
+        lab.sql_within(primary, "vacuum (freeze) bulk", LIMIT)?;
+        await_standbys()?;
         done = last;
     }
-    lab.sql_within(&primary, "checkpoint", LIMIT).map(|_| rows)
+    lab.remark(format!("\n{}", lab.sql(primary, "select pg_size_pretty(pg_database_size('postgres'))")?));
+    lab.sql_within(primary, "checkpoint", LIMIT).map(|_| rows)
 }
 
 fn assert_all_have(lab: &Lab, rows: u64) -> Verdict {
@@ -94,28 +117,41 @@ fn assert_all_have(lab: &Lab, rows: u64) -> Verdict {
 /// Right after a bare `pg_basebackup` between the same two nodes.
 fn reinit(lab: &Lab, node: &str, option: &str) -> Verdict {
     lab.wait_for_words(node, "streaming")?;
-    let (bare, primary) = (bare_copy(lab, node)?, lab.primary()?);
+    let primary = lab.primary()?;
+    let bare = bare_copy(lab, node, &primary, &lab.sql(node, "show primary_conninfo")?)?;
     let cost = measure(lab, node, || type_patiently(lab, &primary, &format!("pgbaton reinit {node}{option} --yes")))?;
-    let (copy, bare) = (cost.copy.as_secs_f64(), bare.as_secs_f64());
-    let ratio = format!("; copy {copy:.1} s, {:.2} of a bare pg_basebackup ({bare:.1} s)", copy / bare);
-    remark(lab, &format!("reinit{option}"), &cost, &ratio);
+    remark(lab, &format!("reinit{option}"), &cost, &ratio(cost.copy, bare));
     lab.wait_for_full_strength_within(LIMIT)
 }
 
-fn bare_copy(lab: &Lab, node: &str) -> Result<Duration> {
+fn ratio(copy: Duration, bare: Duration) -> String {
+    let (copy, bare) = (copy.as_secs_f64(), bare.as_secs_f64());
+    format!("; copy {copy:.1} s, {:.2} of a bare pg_basebackup ({bare:.1} s)", copy / bare)
+}
+
+/// A sparse image keeps the blocks of removed files, which would fill the machine's disk.
+fn trim(lab: &Lab, node: &str) -> Verdict {
+    if lab.plan.disks == Disks::Directories {
+        return Ok(());
+    }
+    type_patiently(lab, node, &format!("cd {} && sync -f . && fstrim .", lab.plan.volume().display()))
+}
+
+fn bare_copy(lab: &Lab, node: &str, primary: &str, conninfo: &str) -> Result<Duration> {
     // Under the node's name it would pass for its standby.
-    let source = format!("{} application_name=bare", lab.sql(node, "show primary_conninfo")?);
+    let source = format!("{conninfo} application_name=bare");
     let program = lab.plan.bindir().join("pg_basebackup").display().to_string();
     let target = lab.plan.pgdata().with_file_name("bare").display().to_string();
     // Neither this copy nor the agent's is to pay for what was written before.
-    lab.sql_within(&lab.primary()?, "checkpoint", LIMIT)?;
+    lab.sql_within(primary, "checkpoint", LIMIT)?;
     lab.flush_disks();
     let begin = Instant::now();
     let copy = ["runuser", "-u", "postgres", "--", &program, "-w", "-d", &source, "-D", &target, "--checkpoint=fast"];
     let output = lab.try_run(node, &copy, LIMIT)?;
     let time = begin.elapsed();
     demand(output.code == 0, format!("pg_basebackup on {node} ended with {}: {}", output.code, output.stderr))?;
-    type_patiently(lab, node, &format!("rm -r {target} && sync -f {}", lab.plan.pgdata().display())).map(|()| time)
+    type_patiently(lab, node, &format!("rm -r {target}"))?;
+    trim(lab, node).map(|()| time)
 }
 
 /// Gives back the old primary, which had rows of its own.

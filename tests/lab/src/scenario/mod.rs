@@ -703,6 +703,7 @@ pub(crate) const ALL: &[Scenario] = &[
         version: Version::AtLeast("15"),
         ..on_bare_machines("create_slowly_and_from_a_backup", operator::large_copies::prepare_slowly_and_from_a_backup)
     },
+    on_bare_machines("create_with_a_large_database", life_of_a_large_database::create_with_a_large_database),
     on_bare_machines("create_with_crmsh", setup::create_with_crmsh),
     on_bare_machines("create_with_tls", encrypted::from_the_start),
     on_bare_machines("create_without_an_address", layouts::without_an_address),
