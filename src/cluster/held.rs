@@ -73,7 +73,7 @@ pub(super) fn void_names(cluster: &Cluster) -> [String; 3] {
 
 /// Replaces all records in one change, which raises `admin_epoch` so that no absent node brings the old ones back. With
 /// `is_synchronous` the record's node alone has the commits. A modification removes nothing, so the others are emptied.
-/// The same change merges `sets` into the primitive, and writes a further `property`.
+/// The same change merges `sets` into the primitive, and writes a further `property`. `cib` is from after the stop.
 pub(super) fn replace_records(
     cluster: &Cluster,
     cib: &Cib,
@@ -88,7 +88,11 @@ pub(super) fn replace_records(
     let (mut pairs, status) =
         if is_synchronous { claim::as_xml(cluster, epoch, record.system, &claim) } else { Default::default() };
     let present = cib.root.at("configuration/crm_config/cluster_property_set/nvpair");
-    let records = [(record_name(cluster), record.to_string()), (announced_name(cluster), String::new())];
+    let mut records = vec![(record_name(cluster), record.to_string())];
+    // Sweeping it is a further change of the properties, which may cost a second: see `controllers`.
+    if present.iter().any(|pair| pair.get("name") == announced_name(cluster)) {
+        records.push((announced_name(cluster), String::new()));
+    }
     for (name, value) in records.into_iter().chain(property) {
         let id = present.iter().find(|pair| pair.get("name") == name).map(|pair| pair.get("id"));
         pairs += &property_xml(cluster, id, &name, &value);
