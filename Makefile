@@ -51,7 +51,9 @@ UNIT_DIR ?= $(PREFIX)/lib/systemd/system
 # Debian's zsh looks for the completions of packages in a directory of its own.
 ZSH_DIR ?= $(PREFIX)/share/zsh/$(if $(and $(filter /usr,$(PREFIX)),$(wildcard /etc/debian_version)),vendor-completions,site-functions)
 TARGET = target
-LAB = $(TARGET)/release/lab
+# Cargo's profile. Only the demos take another.
+BUILD = release
+LAB = $(TARGET)/$(BUILD)/lab
 DEB_DIR = $(TARGET)/deb
 DEB = $(DEB_DIR)/*.deb
 # Options of `lab up`: --nodes a,b,c  --example NAME  --agent AGENT
@@ -60,9 +62,9 @@ LAB_OPTIONS ?=
 .PHONY: build install lab-deps lab-build lab-check deb lab lab-down demo demo-sites lab-scenarios bench
 
 # Without MAKEFLAGS cargo uses all cores, however many jobs make has.
-RELEASE_BUILD = MAKEFLAGS= $(CARGO) build --release --locked
+CARGO_BUILD = MAKEFLAGS= $(CARGO) build --profile $(BUILD) --locked
 build: has-cargo
-	$(RELEASE_BUILD) --package pgbaton
+	$(CARGO_BUILD) --package pgbaton
 
 .PHONY: help
 help:
@@ -125,7 +127,7 @@ lab-deps: lab-check
 		{ $(APT_INSTALL) mmdebstrap iproute2 e2fsprogs xfsprogs vde-switch vde-wirefilter debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
-	$(RELEASE_BUILD) --package pgbaton-lab
+	$(CARGO_BUILD) --package pgbaton-lab
 
 # All that a cluster needs. Installing packages keeps at most one core busy, so a build runs beside it.
 .PHONY: lab-ready lab-image
@@ -140,7 +142,7 @@ lab-image:
 PACK = packaging/pack deb "$$(dpkg --print-architecture)"
 deb: build
 	@rm -rf $(DEB_DIR)
-	$(PACK) $(TARGET)/release $(DEB_DIR) >/dev/null
+	$(PACK) $(TARGET)/$(BUILD) $(DEB_DIR) >/dev/null
 
 .PHONY: test test-long lint
 # The scenarios wait much of their time, so the other tests are compiled beside them.
@@ -194,7 +196,10 @@ lab-down: lab-build
 	$(LAB) down
 
 # Nothing stays up afterwards, whatever the end was. The token is that of `pgbaton create` and the examples.
-demo demo-sites: lab-ready
+demo demo-sites: BUILD = demo
+demo demo-sites: DEB_DIR = $(TARGET)/demo/deb
+demo demo-sites:
+	@$(MAKE) --no-print-directory lab-ready BUILD=$(BUILD) DEB_DIR=$(DEB_DIR)
 	@status=0; LAB_TOKEN=$${LAB_TOKEN:-1000} \
 		$(LAB) $@ --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
