@@ -136,10 +136,11 @@ fn end_logins(resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
         }
     };
     let ready: Result<(), String> = each_concurrently(&plan.targets, await_one).into_iter().collect();
+    let ready = ready.map_err(refusal).and_then(|()| course::refuse_if_interrupted());
     if ready.is_err() {
         resumer.pause.targets.clear();
     }
-    ready.map_err(refusal)
+    ready
 }
 
 fn pause_all(Resumer { instance, pause, .. }: &mut Resumer) -> Result<(), Error> {
