@@ -40,7 +40,7 @@ pub(crate) fn is_here(address: IpAddr, deadline: Deadline) -> Option<bool> {
 }
 
 /// The way to whichever server has an address.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Probe {
     instance: Instance,
     address: IpAddr,

@@ -22,6 +22,11 @@ impl<T: Send + 'static> Background<T> {
         self.0.as_ref().err().map(|error| error.kind().into())
     }
 
+    /// The result, if it is there already. It is given only once.
+    pub(crate) fn poll(&self) -> Option<T> {
+        self.0.as_ref().ok()?.try_recv().ok()
+    }
+
     /// The result, if there is one at the deadline.
     #[must_use]
     pub fn wait(self, deadline: Deadline) -> Option<T> {

@@ -169,6 +169,7 @@ fn await_server(
     let mut rest = BETWEEN_PROBES;
     let mut asked = Instant::now();
     let mut announced = Deadline::after(Duration::ZERO);
+    let mut question: Option<Background<bool>> = None;
     let is_in_time = loop {
         match released.recv_timeout(rest) {
             Err(RecvTimeoutError::Disconnected) => return Err(LEFT.to_owned()),
@@ -181,12 +182,20 @@ fn await_server(
         if handshake == Handshake::Unanswered {
             announced = Deadline::after(ANNOUNCING);
         }
-        if is_time_to_ask(address, handshake, asked.elapsed()) {
-            if resumer.has_new_server() {
-                std::thread::sleep(announced.remaining());
-                break true;
+        let mut has_new_server = question.as_ref().and_then(Background::poll);
+        if has_new_server.is_some() {
+            question = None;
+        } else if is_time_to_ask(address, handshake, asked.elapsed()) {
+            match address {
+                // The address may leave during the question, which then hangs for a second or two.
+                Whereabouts::OldNode => question = question.or_else(|| Some(resumer.begin_asking())),
+                Whereabouts::Anywhere => has_new_server = Some(resumer.has_new_server()),
             }
             asked = Instant::now();
+        }
+        if has_new_server == Some(true) {
+            std::thread::sleep(announced.remaining());
+            break true;
         }
         rest = if handshake == Handshake::Unanswered { WHILE_IT_MOVES } else { BETWEEN_PROBES };
     };

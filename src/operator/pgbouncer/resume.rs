@@ -10,7 +10,7 @@ use crate::instance::pgbouncer::{self, Console};
 use crate::operator::context::Context;
 use crate::parameters::Endpoint;
 use crate::policy::pgbouncer::{Handshake, Pause, Target};
-use crate::sys::{Deadline, each_concurrently};
+use crate::sys::{Background, Deadline, each_concurrently};
 use crate::types::joined;
 
 pub(super) const ANSWER: Duration = Duration::from_secs(5);
@@ -78,8 +78,13 @@ impl Resumer {
     }
 
     pub(super) fn has_new_server(&self) -> bool {
-        let is_new = |old| self.probes.iter().all(|probe| probe.committing_server().is_ok_and(|server| server != old));
-        self.pause.server.is_some_and(is_new)
+        has_replaced(&self.probes, self.pause.server)
+    }
+
+    /// The same question, for a caller that cannot wait for its answer.
+    pub(super) fn begin_asking(&self) -> Background<bool> {
+        let (probes, old) = (self.probes.clone(), self.pause.server);
+        Background::begin(move || has_replaced(&probes, old))
     }
 
     /// Returns when the last was resumed. Only those that fail stay on record, so that a later attempt cannot end an
@@ -132,6 +137,12 @@ impl Resumer {
         let Ok(pending) = cluster::pgbouncer::query(&self.cluster, Deadline::after(BETWEEN_LOOKS)) else { return true };
         pending.pause.filter(|pause| pause.id == self.pause.id).map(|pause| self.pause = pause).is_some()
     }
+}
+
+/// Whether another server than the `old` one commits at all addresses.
+fn has_replaced(probes: &[Probe], old: Option<u64>) -> bool {
+    let Some(old) = old else { return false };
+    probes.iter().all(|probe| probe.committing_server().is_ok_and(|server| server != old))
 }
 
 fn login_retry_of(all: &[(Endpoint, Duration)], target: &Target) -> Option<Duration> {
