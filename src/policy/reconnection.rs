@@ -13,6 +13,10 @@ const AFTER_FAILURE: Duration = Duration::from_millis(100);
 /// The same if a WAL receiver runs and gets nothing. Its login may be slow.
 const AFTER_SILENCE: Duration = Duration::from_millis(500);
 
+/// The same if it streams the old timeline and gets nothing new. It has the new timeline's history by then, and is being
+/// sent its last segment again (`RequestXLogStreaming` in walreceiverfuncs.c). The next one skips that copy.
+const AFTER_RESENDING: Duration = Duration::from_millis(100);
+
 /// After so many attempts, a WAL receiver is left to run.
 const INTERRUPTIONS: u32 = 3;
 
@@ -46,12 +50,12 @@ pub(crate) fn next(
 ) -> Step {
     let has_waited =
         |first: Duration| attempts == 0 || idle >= first.saturating_mul(2_u32.saturating_pow(attempts - 1));
+    let patience = if attempts == 1 && seen.streams.is_some() { AFTER_RESENDING } else { AFTER_SILENCE };
     if seen.streams >= Some(new) {
         Step::Done
     } else if seen.is_busy {
         Step::Wait
-    } else if (attempts < INTERRUPTIONS && has_waited(AFTER_SILENCE)) || (has_waited(AFTER_FAILURE) && !has_receiver())
-    {
+    } else if (attempts < INTERRUPTIONS && has_waited(patience)) || (has_waited(AFTER_FAILURE) && !has_receiver()) {
         Step::Reconnect
     } else {
         Step::Wait
@@ -77,8 +81,8 @@ mod tests {
             (on(2), 0, 0, Step::Done),
             (on(3), 1, 9000, Step::Done),
             (on(1), 0, 0, Step::Reconnect),
-            (on(1), 1, 499, Step::Wait),
-            (on(1), 1, 500, Step::Reconnect),
+            (on(1), 1, 99, Step::Wait),
+            (on(1), 1, 100, Step::Reconnect),
             (on(1), 2, 999, Step::Wait),
             (on(1), 3, 9000, Step::Wait),
             (Seen { is_busy: true, ..on(1) }, 0, 0, Step::Wait),
@@ -91,6 +95,12 @@ mod tests {
                 "{seen:?} {attempts} {ms}"
             );
         }
+    }
+
+    #[test]
+    fn a_slow_login_is_not_interrupted_early() {
+        let after = |ms| next(Seen::default(), Timeline(2), 1, Duration::from_millis(ms), || true);
+        assert_eq!([after(499), after(500)], [Step::Wait, Step::Reconnect]);
     }
 
     #[test]
