@@ -16,7 +16,7 @@ use crate::policy::upgrade::checks;
 use crate::policy::upgrade::linking;
 use crate::policy::upgrade::plan::{Layout, Method, Plan};
 use crate::sys::now;
-use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, VERSION, joined, stable_hash};
+use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, joined, stable_hash};
 
 pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
     data_directory::major_version(&run.instance)
@@ -116,22 +116,11 @@ fn hear_others(run: &Run<'_>, step: UpgradeStep, id: u64, done: &str) -> Result<
                 run.context.out.step(&format!("{name} {done}"));
                 remarks.extend(remark.map(|remark| format!("on {name}, {remark}")));
             }
-            Err(error) => refusals.push(error.message + &advice_on_version(run, name)),
+            Err(error) => refusals.push(error.message),
         }
         course::refuse_if_interrupted()?;
     }
     if refusals.is_empty() { Ok(remarks) } else { Err(refused(joined(refusals, "; "))) }
-}
-
-/// Another version may not even find the plan, and then gives a reason that misleads.
-fn advice_on_version(run: &Run<'_>, node: &NodeName) -> String {
-    let abouts = change::abouts(&run.context).unwrap_or_default();
-    match abouts.get(node) {
-        Some(about) if about.agent != VERSION => {
-            format!("; it has pgbaton {}, so install {VERSION} on all nodes", about.agent)
-        }
-        _ => String::new(),
-    }
 }
 
 fn await_answer(run: &Run<'_>, node: &NodeName, step: UpgradeStep, id: u64) -> Result<Option<String>, Error> {
