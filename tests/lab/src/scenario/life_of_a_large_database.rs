@@ -131,10 +131,12 @@ fn ratio(copy: Duration, bare: Duration) -> String {
 
 /// A sparse image keeps the blocks of removed files, which would fill the machine's disk.
 fn trim(lab: &Lab, node: &str) -> Verdict {
+    let volume = lab.plan.volume().display().to_string();
+    type_patiently(lab, node, &format!("sync -f {volume}"))?;
     if lab.plan.disks == Disks::Directories {
         return Ok(());
     }
-    type_patiently(lab, node, &format!("cd {} && sync -f . && fstrim .", lab.plan.volume().display()))
+    type_patiently(lab, node, &format!("fstrim {volume}"))
 }
 
 fn bare_copy(lab: &Lab, node: &str, primary: &str, conninfo: &str) -> Result<Duration> {
