@@ -56,7 +56,7 @@ pub(crate) fn log_for_absent_user(line: &str) {
     let _ = super::in_time(super::Deadline::after(Duration::from_secs(1)), write);
 }
 
-/// It has no thread, which would take the signals that a command holds back.
+/// The debug log of a command.
 struct StandardError;
 
 impl Log for StandardError {

@@ -82,16 +82,22 @@ static LAST: AtomicI32 = AtomicI32::new(libc::SIGINT);
 pub(crate) fn interruptions() -> usize {
     while let Some(Ok(Some(noted))) = SOURCE.get().map(SignalFd::read_signal) {
         let number = libc::c_int::try_from(noted.ssi_signo).unwrap_or(libc::SIGTERM);
-        let is_meant = number != libc::SIGHUP || !is_ignored(Signal::SIGHUP);
-        if is_meant && (number == libc::SIGINT || COUNT.load(SeqCst) == 0) {
-            LAST.store(number, SeqCst);
-            COUNT.fetch_add(1, SeqCst);
+        if number != libc::SIGHUP || disposition(Signal::SIGHUP) != libc::SIG_IGN {
+            count(number);
         }
     }
     COUNT.load(SeqCst)
 }
 
-/// The signal of the last of them.
+/// This is also a signal handler, so it may touch nothing but atomics.
+extern "C" fn count(number: libc::c_int) {
+    if number == libc::SIGINT || COUNT.load(SeqCst) == 0 {
+        LAST.store(number, SeqCst);
+        COUNT.fetch_add(1, SeqCst);
+    }
+}
+
+/// The signal of the last of the [`interruptions`].
 pub(super) fn last_interruption() -> Signal {
     Signal::try_from(LAST.load(SeqCst)).unwrap_or(Signal::SIGTERM)
 }
@@ -105,7 +111,7 @@ pub struct Interrupts {
 }
 
 impl Interrupts {
-    /// Begins to note them. No other thread may be running that takes these signals.
+    /// Begins to note them.
     ///
     /// # Errors
     /// When descriptors are short.
@@ -113,11 +119,13 @@ impl Interrupts {
         if SOURCE.get().is_none() {
             let _ = SOURCE.set(SignalFd::with_flags(&signals(), SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?);
         }
-        signals().thread_block()?;
         if HOLDS.fetch_add(1, SeqCst) == 0 {
             COUNT.store(0, SeqCst);
+            count_in_other_threads(true);
         }
-        Ok(Interrupts { reported: AtomicUsize::new(0) })
+        let held = Interrupts { reported: AtomicUsize::new(0) };
+        signals().thread_block()?;
+        Ok(held)
     }
 
     /// Waits for one, and returns whether it has come since the last call.
@@ -142,7 +150,7 @@ impl Interrupts {
     }
 }
 
-/// Starts a thread to which the kernel delivers none of these signals, so that it may run when they begin to be held.
+/// Starts a thread that blocks these signals from the start, so that the terminal kills none of its programs.
 pub(crate) fn spawn_uninterrupted(work: impl FnOnce() + Send + 'static) -> io::Result<std::thread::JoinHandle<()>> {
     // A thread begins with the mask of the one that starts it.
     let before = signals().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
@@ -151,18 +159,30 @@ pub(crate) fn spawn_uninterrupted(work: impl FnOnce() + Send + 'static) -> io::R
     thread
 }
 
-fn is_ignored(signal: Signal) -> bool {
+/// A mask covers only its thread, and those that it starts later. One from before may still wait for a name server or
+/// for PostgreSQL. The kernel would deliver the signal there, and its default action ends the whole process.
+fn count_in_other_threads(is_wanted: bool) {
+    let counting = count as extern "C" fn(libc::c_int) as libc::sighandler_t;
+    let (old, new) = if is_wanted { (libc::SIG_DFL, counting) } else { (counting, libc::SIG_DFL) };
+    for signal in signals().iter().filter(|signal| disposition(*signal) == old) {
+        // SAFETY: `new` is the default action or `count`, which is safe in a signal handler.
+        unsafe { libc::signal(signal as libc::c_int, new) };
+    }
+}
+
+fn disposition(signal: Signal) -> libc::sighandler_t {
     // SAFETY: without a new action, sigaction(2) only fills in the old one, which lives here. One of zeros is valid.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
-        libc::sigaction(signal as libc::c_int, std::ptr::null(), &mut action) == 0
-            && action.sa_sigaction == libc::SIG_IGN
+        libc::sigaction(signal as libc::c_int, std::ptr::null(), &mut action);
+        action.sa_sigaction
     }
 }
 
 impl Drop for Interrupts {
     fn drop(&mut self) {
         if HOLDS.fetch_sub(1, SeqCst) == 1 {
+            count_in_other_threads(false);
             let _ = signals().thread_unblock();
         }
     }
@@ -186,6 +206,26 @@ mod tests {
         assert_eq!(child.wait().unwrap().signal(), Some(libc::SIGKILL));
         // Whoever has the number now is another one.
         assert_eq!(handle.send(Signal::SIGKILL).unwrap_err().raw_os_error(), Some(libc::ESRCH));
+    }
+
+    /// It runs in a process of its own, since other tests would take the signals for theirs.
+    #[test]
+    fn a_thread_from_before_does_not_let_an_interrupt_end_the_process() {
+        const ALONE: &str = "PGBATON_TEST_RUNS_ALONE";
+        if std::env::var_os(ALONE).is_some() {
+            let (go, told) = std::sync::mpsc::channel();
+            let earlier = std::thread::spawn(move || told.recv().map(nix::sys::signal::raise));
+            let held = Interrupts::hold().unwrap();
+            go.send(Signal::SIGTERM).unwrap();
+            earlier.join().unwrap().unwrap().unwrap();
+            println!("noted {} {}", interruptions(), last_interruption());
+            drop(held);
+            return nix::sys::signal::raise(Signal::SIGTERM).unwrap();
+        }
+        let mut alone = Command::new(std::env::current_exe().unwrap());
+        let output = alone.args(["a_thread_from_before_does_not", "--nocapture"]).env(ALONE, "1").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("noted 1 SIGTERM"), "{output:?}");
+        assert_eq!(output.status.signal(), Some(libc::SIGTERM), "afterwards the signal ends it again");
     }
 
     #[test]
