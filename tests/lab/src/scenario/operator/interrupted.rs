@@ -20,11 +20,13 @@ const SIGNALS: [&str; 2] = ["INT", "HUP"];
 const CODES: [i32; 4] = [0, 1, 107, 124];
 
 /// $0 is the signal and $1 the command. Steps that differ only in numbers count as one. Not every command
-/// prints its first, which begins when it holds back the signals.
+/// prints its first, which begins when it holds back the signals. The mask does not show that, since they are also
+/// blocked for a moment whenever the turn is taken; the handler of SIGTERM does.
 const INTERRUPT: &str = r#"touch /run/seen; : >/run/said; set -m; eval "$1 >>/run/said 2>&1 &"
     while kill -0 $! 2>/dev/null; do
         step=$(sed -En 's/^[0-9:]{8}\.[0-9]  //; T; s/[0-9A-F]*[0-9][0-9A-F./]*/N/g; p' /run/said | grep -vxFf /run/seen -m1)
-        grep -qs '^SigBlk.*4003' /proc/$!/status && ! grep -qx beginning /run/seen && step=beginning
+        grep -qsx pgbaton /proc/$!/comm && grep -qs '^SigCgt.*4...$' /proc/$!/status &&
+            ! grep -qx beginning /run/seen && step=beginning
         [ -n "$step" ] && echo "$step" >>/run/seen && kill -$0 -$! && echo "signal at: $step" && break
         sleep 0.02
     done
@@ -178,8 +180,8 @@ fn shell(lab: &Lab, node: &str, line: &str) -> Result<String> {
 /// `settle` waits until a row's command can begin.
 fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdict {
     for row in TABLE.iter().filter(|row| row.stage == stage) {
-        // The setup's commands print each step before they take it. Blocked signals do not show their beginning:
-        // `create` also blocks them while it checks a fence device, and is rightly ended by one that follows the check.
+        // The setup's commands print each step before they take it. Held signals do not show their beginning:
+        // `create` also holds them while it checks a fence device, and is rightly ended by one that follows the check.
         shell(lab, row.node, if stage == Stage::Bare { "echo beginning >/run/seen" } else { "rm -f /run/seen" })?;
         settle(row)?;
         note_undone(lab, row)?;
