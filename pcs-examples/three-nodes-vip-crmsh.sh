@@ -45,8 +45,10 @@ done >"$definition"
 # For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
 # wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 cat >>"$definition" <<END
+# With a stickiness below the promotion scores, Pacemaker 2.1.5 may restart a standby when it recovers the primary.
 primitive pgsql $AGENT \\
     params bindir=$BINDIR pgdata=$PGDATA ${START_OPTS:+start_opts='$START_OPTS'} \\
+    meta resource-stickiness=2000 \\
     op start timeout=60s interval=0 \\
     op stop timeout=60s interval=0 \\
     op promote timeout=60s interval=0 \\

@@ -69,6 +69,7 @@ done
 
 # For synchronous commits, add sync=on after pgdata. It can be added later too. See pgbaton-sync(7).
 # pcs adds "op reload-agent timeout=120s" from the meta-data; a restart in place has to fit into that.
+# With a stickiness below the promotion scores, Pacemaker 2.1.5 may restart a standby when it recovers the primary.
 # pcs 0.12 asks for "meta" after "promotable", with which older versions would set those options on the primitive.
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} follow=promoted \
     op start timeout=60s \
@@ -78,6 +79,7 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" $
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
+    meta resource-stickiness=2000 \
     promotable promoted-max=1 notify=true interleave=true
 
 pcs cluster cib-push "$cib" diff-against="$cib.before"

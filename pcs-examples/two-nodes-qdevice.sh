@@ -69,6 +69,7 @@ done
 # wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 # With sync=strict, writes would stop whenever one of the two nodes is away.
 # pcs adds "op reload-agent timeout=120s" from the meta-data; a restart in place has to fit into that.
+# With a stickiness below the promotion scores, Pacemaker 2.1.5 may restart a standby when it recovers the primary.
 # pcs 0.12 asks for "meta" after "promotable", with which older versions would set those options on the primitive.
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} \
     op start timeout=60s \
@@ -78,6 +79,7 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" $
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
+    meta resource-stickiness=2000 \
     promotable promoted-max=1 notify=true interleave=true
 
 pcs -f "$cib" resource create pgsql-vip ocf:heartbeat:IPaddr2 ip="$VIP" cidr_netmask="$VIP_PREFIX" \

@@ -99,6 +99,7 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" $
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
+    meta resource-stickiness=2000 \
     promotable promoted-max=1 notify=true interleave=true
 
 # Only the site that has the ticket promotes a node.

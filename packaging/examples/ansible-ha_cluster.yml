@@ -14,9 +14,9 @@ ha_cluster_resource_primitives:
           - {name: bindir, value: /usr/pgsql-17/bin}
           - {name: pgdata, value: /var/lib/pgsql/17/data}
           - {name: sync, value: "on"}
-    meta_attrs: &recovery
+    meta_attrs:
       - attrs:
-          - {name: resource-stickiness, value: "10"}
+          - {name: resource-stickiness, value: "2000"}
           - {name: migration-threshold, value: "5"}
           - {name: failure-timeout, value: 60s}
     # The monitors of both roles, and the advised timeouts.
@@ -27,7 +27,11 @@ ha_cluster_resource_primitives:
     instance_attrs:
       - attrs:
           - {name: ip, value: 192.0.2.100}
-    meta_attrs: *recovery
+    meta_attrs:
+      - attrs:
+          - {name: resource-stickiness, value: "10"}
+          - {name: migration-threshold, value: "5"}
+          - {name: failure-timeout, value: 60s}
 
 ha_cluster_resource_clones:
   - resource_id: pgsql

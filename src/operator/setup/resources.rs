@@ -20,6 +20,10 @@ use crate::types::{NodeName, for_xml};
 pub(super) const RECOVERY: [(&str, &str); 3] =
     [("resource-stickiness", "10"), ("migration-threshold", "5"), ("failure-timeout", "60s")];
 
+/// Pacemaker 2.1.5 adds the promotion score when it places an instance. With less stickiness than that, it "moves" a
+/// standby to the node of a stopped primary, and so restarts the standby. Stickiness does not decide who is promoted.
+const INSTANCE_RECOVERY: [(&str, &str); 3] = [("resource-stickiness", "2000"), RECOVERY[1], RECOVERY[2]];
+
 pub(super) const PROPERTIES: [(&str, &str); 2] = [("stonith-enabled", "true"), ("start-failure-is-fatal", "false")];
 
 /// How clients find the primary.
@@ -154,7 +158,7 @@ pub(super) fn database(name: &str, parameters: &[(&str, String)], layout: Layout
     });
     let server = primitive(name, "pgbaton", "postgresql")
         .with(set(name, "instance_attributes", parameters))
-        .with(set(name, "meta_attributes", &RECOVERY))
+        .with(set(name, "meta_attributes", &INSTANCE_RECOVERY))
         .with(operations.fold(Element::new("operations", &[]), Element::with));
     let promotable = [("promotable", "true"), ("promoted-max", "1"), ("notify", "true"), ("interleave", "true")];
     let mut resources =

@@ -7,7 +7,7 @@
       <nvpair id="pgsql-instance_attributes-PARAMETER" name="PARAMETER" value="VALUE"/>
      </instance_attributes>
      <meta_attributes id="pgsql-meta_attributes">
-      <nvpair id="pgsql-meta_attributes-resource-stickiness" name="resource-stickiness" value="10"/>
+      <nvpair id="pgsql-meta_attributes-resource-stickiness" name="resource-stickiness" value="2000"/>
       <nvpair id="pgsql-meta_attributes-migration-threshold" name="migration-threshold" value="5"/>
       <nvpair id="pgsql-meta_attributes-failure-timeout" name="failure-timeout" value="60s"/>
      </meta_attributes>

@@ -17,5 +17,5 @@ pcs resource create neighbour "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" pgport=
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
-    meta resource-stickiness=10 migration-threshold=5 failure-timeout=60s \
+    meta resource-stickiness=2000 migration-threshold=5 failure-timeout=60s \
     promotable promoted-max=1 notify=true

@@ -231,6 +231,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("doctor_accepts_what_create_makes", operator::doctor::doctor_accepts_what_create_makes),
     scenario("address_after_a_plan_given_up", address_after_a_plan_given_up::address_after_a_plan_given_up),
     scenario("sigkill_of_the_primarys_processes", sigkill_of_the_primarys_processes::sigkill_of_the_primarys_processes),
+    scenario("recovery_restarts_no_standby", sigkill_of_the_primarys_processes::recovery_restarts_no_standby),
     scenario("power_loss_of_the_primarys_node", power_loss_of_the_primarys_node::power_loss_of_the_primarys_node),
     scenario(
         "cold_start_after_power_loss_of_all",

@@ -13,7 +13,7 @@ const ENTRY: &str = "/usr/lib/ocf/resource.d/pgbaton/postgresql";
 const CLUSTER: &str = "crm_attribute --name maintenance-mode";
 
 /// Tells the story, after which exactly these nodes have a new postmaster.
-pub(super) fn restarts(lab: &Lab, expected: &[&String], story: &dyn Fn() -> Verdict) -> Verdict {
+pub(crate) fn restarts(lab: &Lab, expected: &[&String], story: &dyn Fn() -> Verdict) -> Verdict {
     let servers = || lab.nodes().iter().map(|node| lab.server_of(node)).collect::<Result<Vec<_>>>();
     let before = servers()?;
     story()?;
@@ -90,7 +90,7 @@ fn before_reloads(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict
 }
 
 /// The same before every action.
-fn with_entry(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict) -> Verdict {
+pub(crate) fn with_entry(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict) -> Verdict {
     let script = format!("#!/bin/sh\n{line}\nexec /usr/sbin/pgbaton ocf $1");
     lab.expect(
         node,
