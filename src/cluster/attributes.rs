@@ -79,7 +79,7 @@ fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
     if ["attribute does not exist", "no host values"].iter().any(|words| output.stderr.contains(words)) {
         return Ok(Vec::new());
     }
-    Err(ClusterError::Output("attrd_updater -Q"))
+    Err(output.failure_of("attrd_updater".to_owned()).into())
 }
 
 /// Makes the attribute daemon write all its attributes to the cluster configuration again. When a controller dies, its

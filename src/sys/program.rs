@@ -297,11 +297,14 @@ impl Running {
     pub fn finish(self, deadline: Deadline) -> Result<String, ProgramError> {
         let program = self.program.clone();
         let output = self.wait(deadline)?;
-        if output.status.success() {
-            return Ok(output.stdout);
-        }
-        let message = cause(&output.stderr);
-        Err(ProgramError::Failed { program, status: output.status, message })
+        if output.status.success() { Ok(output.stdout) } else { Err(output.failure_of(program)) }
+    }
+}
+
+impl Output {
+    /// The error of a program that has not succeeded.
+    pub(crate) fn failure_of(&self, program: String) -> ProgramError {
+        ProgramError::Failed { program, status: self.status, message: cause(&self.stderr) }
     }
 }
 
