@@ -22,7 +22,7 @@ use crate::cluster::{ClusterError, drills, turn};
 use crate::policy::overview::facts::Source;
 use crate::policy::turn::{Entries, Entry, Rivals, Stage, Verdict};
 use crate::survey::snapshot::{Snapshot, Unavailable};
-use crate::sys::{Deadline, Pace, now, read_text, spawn_uninterrupted};
+use crate::sys::{Deadline, Pace, ProgramError, now, read_text, spawn_uninterrupted};
 use crate::types::NodeName;
 
 /// It has the lock files of the commands that are running.
@@ -37,6 +37,8 @@ const RECENTLY: Duration = Duration::from_secs(5);
 const LATE: u32 = 6;
 /// How long Corosync may take to deliver a request, which it does not while it loses a node.
 const DELIVERY: u64 = 15;
+/// How long the attribute daemon of a starting Pacemaker may take to accept connections, once the CIB answers.
+const STARTING: u64 = 10;
 /// The default of `stonith-timeout`.
 const FENCING: u64 = 60;
 
@@ -96,7 +98,7 @@ impl Turn {
         };
         let lock = lock_node(&entry)?;
         let Some(node) = here else { return Ok(Turn { holder: None, _lock: lock }) };
-        let earlier = turn::read(options.deadline(5))?;
+        let earlier = read_once_started(options)?;
         refuse_if_overtaken(&earlier, idle)?;
         let holder = ask(options, &node, &mut entry).and_then(|()| Holder::begin(node.clone(), entry));
         if holder.is_err() {
@@ -137,6 +139,18 @@ fn node_in_cluster(options: &Options) -> Result<Option<NodeName>, Error> {
         Ok(Snapshot { source: Source::Live, here, .. }) => Ok(here),
         Ok(_) | Err(Unavailable::Down) => Ok(None),
         Err(why) => Err(why.into()),
+    }
+}
+
+/// The attribute daemon starts only after the CIB manager, by which the cluster was found to run.
+fn read_once_started(options: &Options) -> Result<Entries, ClusterError> {
+    let (deadline, mut pace) = (options.deadline(STARTING), Pace::up_to(BETWEEN_LOOKS));
+    loop {
+        let entries = turn::read(options.deadline(5));
+        let has_failed = matches!(entries, Err(ClusterError::Program(ProgramError::Failed { .. })));
+        if !has_failed || !pace.step(deadline) {
+            return entries;
+        }
     }
 }
 

@@ -393,6 +393,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("two_drills_at_once", operator::together::two_drills),
     scenario("turn_of_a_killed_command", operator::together::turn_of_a_killed_command),
     scenario("turn_during_a_question", operator::together::turn_during_a_question),
+    scenario("turn_without_the_attribute_daemon", operator::together::turn_without_the_attribute_daemon),
     scenario("turn_holds_up_no_failover", operator::together::failover_during_a_command),
     scenario("switchover_is_refused", operator::switchover::is_refused),
     scenario("switchover_twice_at_once", operator::switchover::twice_at_once),

@@ -122,6 +122,25 @@ pub(crate) fn turn_of_a_killed_command(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
+/// While Pacemaker starts, its CIB answers first. That second is too short to hit, so a tool of the same name refuses.
+pub(crate) fn turn_without_the_attribute_daemon(lab: &Lab) -> Verdict {
+    const REFUSING: &str = r#"#!/bin/sh
+        case "$*" in *pgbaton_turn*) echo >>/run/early/calls ;; *) exec /usr/sbin/attrd_updater "$@" ;; esac
+        [ $(wc -l </run/early/calls) -le $(cat /run/early/refusals) ] || exec /usr/sbin/attrd_updater "$@"
+        echo "attrd_updater: Could not connect to attrd: Connection refused" >&2; exit 102"#;
+    let node = lab.a_standby()?;
+    let install = format!(
+        "mkdir -p /run/early /root/early && install /dev/stdin /root/early/attrd_updater <<'END'\n{REFUSING}\nEND"
+    );
+    lab.run(&node, &["bash", "-c", &install])?;
+    let reload = |refusals: u32, code| {
+        let prepare = format!("echo {refusals} >/run/early/refusals; : >/run/early/calls");
+        lab.expect(&node, &format!("{prepare}; PATH=/root/early:$PATH pgbaton reload {node}"), &[code])
+    };
+    assert_says(&reload(3, 0)?, &[&format!("{node}: reloaded")])?;
+    assert_says(&reload(1000, 112)?, &["Could not connect to attrd"])
+}
+
 pub(crate) fn turn_during_a_question(lab: &Lab) -> Verdict {
     let [primary, one, other] = lab.cast()?;
     let server = lab.server_of(&other)?;
