@@ -129,7 +129,10 @@ pub(crate) fn of_a_primary_that_was_alone(lab: &Lab) -> Verdict {
     demand(shown.starts_with(&way), &shown)?;
     assert_says(&shown, &["MAY BE LOST", &format!("whatever only {old} has")])?;
     assert_says(&lab.expect(behind, "pgbaton status", &[1])?, &["pgbaton accept-loss", "[no-primary]"])?;
-    assert_says(&lab.syslog(ahead)?, &["with: pgbaton -r pgsql accept-loss"])?;
+    // With minus infinity no node is picked, so only the standby's next monitor logs the refusal.
+    wait::until_true("the cure in the log", LIMIT, || {
+        Ok(lab.syslog(ahead)?.contains("with: pgbaton -r pgsql accept-loss"))
+    })?;
     lab.expect(behind, "pgbaton accept-loss", &[64])?;
     expect_loss(accept(lab, client, (behind, ""), &refusals)?)?;
 
