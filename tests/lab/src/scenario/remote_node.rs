@@ -12,6 +12,8 @@ const REMOTE: &str = "srv3";
 const LIMIT: Duration = Duration::from_secs(120);
 const KEY: &str = "install -D -g haclient -m 640 /etc/corosync/authkey /etc/pacemaker/authkey";
 const LEAVE_OUT: &str = r"sed -zi 's/ *node {[^}]*name: srv3[^}]*}//' /etc/corosync/corosync.conf";
+const FORGET: &str =
+    r#"CIB_file=/var/lib/pacemaker/cib/cib.xml cibadmin --delete --xpath '//nodes/node[@uname="srv3"]'"#;
 const START: &str = "setsid --fork pacemaker-remoted </dev/null >/dev/null 2>&1";
 const CONNECT: &str = "pcs resource create srv3 ocf:pacemaker:remote reconnect_interval=60s op monitor interval=5s timeout=5s \
      op start timeout=10s meta migration-threshold=1 --force >&2";
@@ -46,12 +48,14 @@ fn make_remote(lab: &Lab) -> Verdict {
     lab.keep_much_wal()?;
     lab.stop_services(&[REMOTE.to_owned()])?;
     lab.wait_for_primary()?;
-    lab.nodes().iter().try_for_each(|node| lab.expect(node, &format!("{KEY} && {LEAVE_OUT}"), &[0]).map(drop))?;
-    lab.expect("srv1", "corosync-cfgtool -R && crm_node --force --remove srv3 && crm_resource --wait", &[0])?;
-    // A controller that has known it as a member would enter it as one again.
+    // A controller that has known it as a member enters it again at the next election of a DC, even after `crm_node --remove`.
     let members = ["srv1", "srv2"].map(str::to_owned);
     lab.stop_services(&members)?;
-    members.iter().try_for_each(|node| lab.start_services(node))?;
+    lab.nodes().iter().try_for_each(|node| lab.expect(node, &format!("{KEY} && {LEAVE_OUT}"), &[0]).map(drop))?;
+    for node in &members {
+        lab.expect(node, FORGET, &[0])?;
+        lab.start_services(node)?;
+    }
     lab.wait_for_primary()?;
     lab.expect(REMOTE, START, &[0])?;
     lab.expect("srv1", CONNECT, &[0])?;
