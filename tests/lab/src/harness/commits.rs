@@ -79,13 +79,16 @@ impl Lab {
         self.stop_and_tell(client)?.assert_nothing_lost()
     }
 
-    /// The client's rows in the node's files of WAL from one segment to another, on any timeline. No server is asked.
+    /// The client's rows in the node's files of WAL from one segment to another, on the first one's timeline or a later one.
+    /// No server is asked.
     pub(crate) fn rows_in_wal(&self, node: &str, client: i32, segments: RangeInclusive<&str>) -> Result<BTreeSet<i64>> {
         let wal = paths::wal_of(node, &paths::data(node));
         let wanted = segments.start().get(TIMELINE..)..=segments.end().get(TIMELINE..);
         let entries = fs::read_dir(&wal).doing(|| format!("read {}", wal.display()))?;
         let mut names: Vec<_> = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect();
         names.retain(|name| name.len() == SEGMENT_NAME && wanted.contains(&name.get(TIMELINE..)));
+        // Each promotion in an earlier scenario has left a copy of the segment.
+        names.retain(|name| name.get(..TIMELINE) >= segments.start().get(..TIMELINE));
         names.sort();
         // One may be recycled meanwhile.
         let files = names.iter().filter_map(|name| fs::read(wal.join(name)).ok());
