@@ -126,7 +126,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
         "srv1",
         "cat /var/log/upgrade.log",
         0,
-        &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer", "emptied: scratch"],
+        &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer", "emptied: public.scratch in database postgres"],
     )?;
     // A command for the archive may hold a password.
     let hex = "$(printf /archive/17/ | od -An -tx1 | tr -d ' \\n')";
