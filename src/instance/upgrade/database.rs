@@ -21,6 +21,8 @@ const OF_ALL: &str = "select (select rolname from pg_roles where oid = 10) as in
 /// -2 marks one whose DROP was interrupted, which `pg_upgrade` reports.
 const DATABASES: &str = "select datname from pg_database where datallowconn and datconnlimit <> -2";
 
+const RELATIONS: &str = "select count(*) from pg_class where oid >= 16384 and relpersistence <> 't'";
+
 /// As `pg_upgrade` lists them: those of C functions that `initdb` has not made.
 const LIBRARIES: &str =
     "select distinct probin from pg_proc where prolang = 13 and probin is not null and oid >= 16384";
@@ -86,6 +88,8 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
         database.extensions.extend(column(&session, "select extname from pg_extension", deadline)?);
         database.tables_with_system_oids.extend(column(&session, WITH_SYSTEM_OIDS, deadline)?);
         database.text_indexes.extend(column(&session, TEXT_INDEXES, deadline)?);
+        database.databases += 1;
+        database.relations += session.value(RELATIONS, deadline)?.and_then(|count| count.parse().ok()).unwrap_or(0);
         database.large_objects += estimated_rows(&session, "pg_largeobject_metadata", deadline)?;
         database.analyzed_columns += estimated_rows(&session, "pg_statistic", deadline)?;
     }

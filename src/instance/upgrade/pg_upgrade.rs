@@ -20,6 +20,7 @@ use crate::instance::{ControlData, Instance};
 use crate::policy::upgrade::output::{self, Report};
 use crate::policy::upgrade::plan::{Layout, Method, Plan};
 use crate::policy::upgrade::progress::Phase;
+use crate::policy::upgrade::room;
 use crate::sys::{Deadline, Program, open_log_file, sync_filesystem_of};
 use crate::types::SystemId;
 
@@ -108,18 +109,26 @@ pub(crate) fn check(instance: &Instance, tried: &Tried) -> Result<Vec<String>, S
 /// Has `pg_upgrade` upgrade a copy of the running server's schema, which its check does not restore. Returns how long
 /// that took.
 pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, String> {
+    require_room(tried)?;
     upgrade_copy(instance, tried, &dump_schema(instance, tried)?)
 }
 
 /// The same on a standby, where recovery may cancel the dump. Returns a caution if there was no rehearsal.
 pub(crate) fn rehearse_on_standby(instance: &Instance, tried: &Tried) -> Result<Option<String>, String> {
     let dump = || dump_schema(instance, tried);
-    let schema =
-        if tried.database.is_delayed { Err("its replay is delayed".to_owned()) } else { dump().or_else(|_| dump()) };
+    let schema = if tried.database.is_delayed {
+        Err("its replay is delayed".to_owned())
+    } else {
+        require_room(tried).and_then(|()| dump().or_else(|_| dump()))
+    };
     match schema {
         Ok(schema) => upgrade_copy(instance, tried, &schema).map(|_| None),
         Err(why) => Ok(Some(format!("the schema's dictionaries and locales were not tried: {why}"))),
     }
+}
+
+fn require_room(tried: &Tried) -> Result<(), String> {
+    prepare::require_room(&tried.upgrade, "the rehearsal", room::of_rehearsal(&tried.database))
 }
 
 fn dump_schema(instance: &Instance, tried: &Tried) -> Result<PathBuf, String> {

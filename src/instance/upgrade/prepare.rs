@@ -24,8 +24,9 @@ use crate::instance::wal::{archive, timelines};
 use crate::policy::upgrade::checks::{self, Database};
 use crate::policy::upgrade::plan::{Layout, Method, Plan, sibling, successor};
 use crate::policy::upgrade::progress::Phase;
+use crate::policy::upgrade::room;
 use crate::sys::{Deadline, Program, sync_filesystem_of};
-use crate::types::{Timeline, quoted};
+use crate::types::{Timeline, quoted, size};
 
 /// What the upgrade and the agent run.
 const PROGRAMS: [&str; 11] = [
@@ -74,6 +75,7 @@ pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline
     let mut upgrade = begin(instance, plan, method, deadline)?;
     let database = database::ask(instance, deadline)?;
     checks::of_contents(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
+    require_room(&upgrade, "the new data directory", room::of_empty_directory(&database))?;
     let programs = Programs::of(instance, &upgrade, deadline);
     let unknown = make_database(&programs, &mut upgrade, &database)?;
     refuse_old_archive(&programs, Timeline(upgrade.timeline))?;
@@ -85,6 +87,18 @@ pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline
         .run_single(&programs.new, &settings, &trial_of_extensions(&database, plan.new.major))
         .map_err(|why| format!("{why}; install that extension for PostgreSQL {}", plan.new.major))?;
     Ok(Tried { upgrade, database, unknown })
+}
+
+/// Keeps `what` from filling the volume of the running server. Hard links put the new directories there too.
+pub(super) fn require_room(upgrade: &Upgrade, what: &str, bytes: u64) -> Result<(), String> {
+    let (free, needed) = (volume::free_space(&upgrade.home)?, bytes + volume::RESERVE);
+    if free >= needed {
+        return Ok(());
+    }
+    let (needed, free, place) = (size(needed), size(free), upgrade.home.display());
+    Err(format!(
+        "there is no room for {what}: {needed} are needed, and the volume of {place} has {free}; free some space"
+    ))
 }
 
 /// Statements that fail unless all libraries and control files are there. `pg_upgrade` does without the latter, but no

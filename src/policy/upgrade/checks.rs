@@ -32,6 +32,10 @@ pub(crate) struct Database {
     /// A single-user server gives out such OIDs in a new database.
     pub(crate) tables_with_system_oids: Vec<String>,
     pub(crate) subscriptions: Vec<String>,
+    /// Those that admit connections.
+    pub(crate) databases: u64,
+    /// The tables, indexes and the like that users have made.
+    pub(crate) relations: u64,
     pub(crate) large_objects: u64,
     pub(crate) analyzed_columns: u64,
     /// The bytes in `pg_xact` and `pg_multixact`.

@@ -7,3 +7,4 @@ pub(crate) mod output;
 pub(crate) mod plan;
 pub(crate) mod progress;
 pub(crate) mod rollback;
+pub(crate) mod room;

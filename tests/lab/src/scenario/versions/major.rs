@@ -374,6 +374,7 @@ const LEAVE_LITTLE_ROOM: &str = r#"cd /var/lib/postgresql/15 && df --output=sour
 
 /// A standby whose disk is more than half full is cloned once its old data is removed.
 pub(crate) fn without_room(lab: &Lab) -> Verdict {
+    const NO_ROOM: &str = "no room for the rehearsal";
     let [primary, _, full] = lab.cast()?;
     renew_clients_table(lab)?;
     lab.fill_pgbench(5)?;
@@ -383,9 +384,13 @@ pub(crate) fn without_room(lab: &Lab) -> Verdict {
     }
     lab.wait_until_all_caught_up()?;
     install_everywhere(lab, MIDDLE)?;
+    lab.expect(&primary, LEAVE_LITTLE_ROOM, &[0])?;
+    says(lab, &primary, "pgbaton upgrade --to 17 --yes", 107, &[&format!("{primary} refuses"), NO_ROOM])?;
+    lab.expect(&primary, "rm /var/lib/postgresql/15/filling", &[0])?;
+
     lab.expect(&full, LEAVE_LITTLE_ROOM, &[0])?;
     let mark = lab.mark_logs()?;
-    says(lab, &primary, "pgbaton upgrade --to 17 --no-link --wait 40 --yes", 124, &["the upgrade is done"])?;
+    says(lab, &primary, "pgbaton upgrade --to 17 --no-link --wait 40 --yes", 124, &[NO_ROOM, "the upgrade is done"])?;
     lab.wait_until_logged(&mark, "MB are needed")?;
     let remove = "pgbaton kept remove --yes /var/lib/postgresql/15/main-17.kept-*";
     wait::until_true("the removal", LIMIT, || says(lab, &full, remove, 0, &[]).map(|()| true))?;
