@@ -90,12 +90,23 @@ pub(in crate::instance) fn free_space(volume: &Path) -> Result<u64, String> {
     Ok(found.blocks_available() * found.fragment_size())
 }
 
+/// The bytes that a volume has, and the greater number that it needs, with the reserve.
+pub(in crate::instance) struct Shortfall {
+    pub(in crate::instance) free: u64,
+    pub(in crate::instance) needed: u64,
+}
+
+/// `None` if `size` bytes fit on the volume.
+///
+/// # Errors
+/// When the free space cannot be determined.
+pub(in crate::instance) fn shortfall(volume: &Path, size: u64) -> Result<Option<Shortfall>, String> {
+    let (free, needed) = (free_space(volume)?, size + RESERVE);
+    Ok((free < needed).then_some(Shortfall { free, needed }))
+}
+
 fn require_space_on(volume: &Path, data: &Path, size: u64) -> Result<(), String> {
-    let free = free_space(volume)?;
-    let needed = size + RESERVE;
-    if free >= needed {
-        return Ok(());
-    }
+    let Some(Shortfall { free, needed }) = shortfall(volume, size)? else { return Ok(()) };
     Err(format!(
         "{} has {} MB free and {} MB are needed; free some space; {}.kept-* may hold the only copy of some WAL: \
          read its README.txt before removing one, and keep the newest, which this rejoin may need",

@@ -91,11 +91,8 @@ pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline
 
 /// Keeps `what` from filling the volume of the running server. Hard links put the new directories there too.
 pub(super) fn require_room(upgrade: &Upgrade, what: &str, bytes: u64) -> Result<(), String> {
-    let (free, needed) = (volume::free_space(&upgrade.home)?, bytes + volume::RESERVE);
-    if free >= needed {
-        return Ok(());
-    }
-    let (needed, free, place) = (size(needed), size(free), upgrade.home.display());
+    let Some(shortfall) = volume::shortfall(&upgrade.home, bytes)? else { return Ok(()) };
+    let (needed, free, place) = (size(shortfall.needed), size(shortfall.free), upgrade.home.display());
     Err(format!(
         "there is no room for {what}: {needed} are needed, and the volume of {place} has {free}; free some space"
     ))
