@@ -89,7 +89,7 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
         database.tables_with_system_oids.extend(column(&session, WITH_SYSTEM_OIDS, deadline)?);
         database.text_indexes.extend(column(&session, TEXT_INDEXES, deadline)?);
         database.databases += 1;
-        database.relations += session.value(RELATIONS, deadline)?.and_then(|count| count.parse().ok()).unwrap_or(0);
+        database.relations += count(&session, RELATIONS, deadline)?;
         database.large_objects += estimated_rows(&session, "pg_largeobject_metadata", deadline)?;
         database.analyzed_columns += estimated_rows(&session, "pg_statistic", deadline)?;
     }
@@ -98,7 +98,11 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
 
 fn estimated_rows(session: &Session, catalog: &str, deadline: Deadline) -> Result<u64, SqlError> {
     let sql = format!("select greatest(reltuples, 0)::bigint from pg_class where oid = '{catalog}'::regclass");
-    Ok(session.value(&sql, deadline)?.and_then(|rows| rows.parse().ok()).unwrap_or(0))
+    count(session, &sql, deadline)
+}
+
+fn count(session: &Session, sql: &str, deadline: Deadline) -> Result<u64, SqlError> {
+    Ok(session.value(sql, deadline)?.and_then(|count| count.parse().ok()).unwrap_or(0))
 }
 
 fn column(session: &Session, sql: &str, deadline: Deadline) -> Result<Vec<String>, SqlError> {
