@@ -391,7 +391,7 @@ pub(crate) fn without_room(lab: &Lab) -> Verdict {
     lab.expect(&full, LEAVE_LITTLE_ROOM, &[0])?;
     let mark = lab.mark_logs()?;
     says(lab, &primary, "pgbaton upgrade --to 17 --no-link --wait 40 --yes", 124, &[NO_ROOM, "the upgrade is done"])?;
-    lab.wait_until_logged(&mark, "MB are needed")?;
+    lab.wait_until_logged(&mark, "MB free and")?;
     let remove = "pgbaton kept remove --yes /var/lib/postgresql/15/main-17.kept-*";
     wait::until_true("the removal", LIMIT, || says(lab, &full, remove, 0, &[]).map(|()| true))?;
     lab.wait_for_full_strength_within(LIMIT)?;
