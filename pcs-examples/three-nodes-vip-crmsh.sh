@@ -45,7 +45,7 @@ done >"$definition"
 # For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
 # wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 cat >>"$definition" <<END
-# With a stickiness below the promotion scores, Pacemaker 2.1.5 may restart a standby when it recovers the primary.
+# With a stickiness below the promotion scores, Pacemaker before 2.1.7 may restart a standby along with the primary.
 primitive pgsql $AGENT \\
     params bindir=$BINDIR pgdata=$PGDATA ${START_OPTS:+start_opts='$START_OPTS'} \\
     meta resource-stickiness=2000 \\

@@ -69,7 +69,7 @@ done
 # wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 # With sync=strict, writes would stop whenever one of the two nodes is away.
 # pcs adds "op reload-agent timeout=120s" from the meta-data; a restart in place has to fit into that.
-# With a stickiness below the promotion scores, Pacemaker 2.1.5 may restart a standby when it recovers the primary.
+# With a stickiness below the promotion scores, Pacemaker before 2.1.7 may restart a standby along with the primary.
 # pcs 0.12 asks for "meta" after "promotable", with which older versions would set those options on the primitive.
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} \
     op start timeout=60s \
