@@ -53,12 +53,15 @@ fn expect_refused(standby: &Node) -> String {
     assert_eq!(standby.seen(), Seen::Standby);
     let resource = &standby.cluster.resource;
     assert!(refused.reason().ends_with(&format!("with: pgbaton -r {resource} accept-loss")), "{}", refused.reason());
-    let reason = refused.reason();
+    let value = given_up(&refused.reason());
+    format!("crm_attribute --type nodes --node srv1 --name pgbaton-{resource}-left --update \"{value}\"")
+}
+
+/// The attribute's value that gives up the WAL which this refusal names.
+pub(super) fn given_up(reason: &str) -> String {
     let words: Vec<_> = reason.rsplit("WAL up to ").next().unwrap().split(' ').collect();
     let [end, "on", "timeline", timeline, ..] = words[..] else { panic!("{words:?}") };
-    format!(
-        "crm_attribute --type nodes --node srv1 --name pgbaton-{resource}-left --update \"1 {timeline} {end} given-up\""
-    )
+    format!("1 {timeline} {end} given-up")
 }
 
 fn lsn(text: &str) -> u64 {

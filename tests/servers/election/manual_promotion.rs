@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::final_position::given_up;
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen};
 use crate::support::transition::Promotion;
@@ -837,7 +838,7 @@ fn a_witness_that_has_not_reached_the_fork_is_not_promoted_while_the_old_primary
     cluster.attributes.set_paper("srv1", "void srv1,srv3");
     promotion.announce(&[&third]);
     let refused = promotion.promote().expect_code(1).expect_reason("start srv2 again, or give its data up");
-    cluster.attributes.set_permanent("srv2", "left", refused.reason().split('"').nth(1).unwrap());
+    cluster.attributes.set_permanent("srv2", "left", &given_up(&refused.reason()));
     promotion.promote().expect_code(0);
 }
 
