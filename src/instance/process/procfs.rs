@@ -43,6 +43,7 @@ const ENDED: [char; 3] = ['Z', 'X', 'x'];
 /// What is needed of `/proc/PID/stat`. Times are in clock ticks.
 pub(super) struct Stat {
     pub(super) state: char,
+    pub(super) parent: i32,
     /// The CPU time of the process and of the children that it has reaped.
     pub(super) ticks: u64,
     began: u64,
@@ -59,6 +60,7 @@ impl Stat {
         let fields: Vec<_> = text.rsplit_once(')')?.1.split_whitespace().collect();
         Some(Stat {
             state: fields.first()?.chars().next()?,
+            parent: fields.get(1)?.parse().ok()?,
             ticks: fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum(),
             began: fields.get(19)?.parse().ok()?,
         })
@@ -130,7 +132,7 @@ mod tests {
     #[test]
     fn the_fields_of_stat_are_counted_from_the_end_of_the_command() {
         let stat = Stat::parse("1 (a) Z (b) D 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23\n").unwrap();
-        assert_eq!((stat.state, stat.ticks, stat.began), ('D', 14 + 15 + 16 + 17, 22));
+        assert_eq!((stat.state, stat.parent, stat.ticks, stat.began), ('D', 4, 14 + 15 + 16 + 17, 22));
     }
 
     #[test]

@@ -207,8 +207,15 @@ fn workers(instance: &Instance) -> Vec<i32> {
 }
 
 pub(in crate::instance) fn titled(instance: &Instance, titles: &[&str]) -> Vec<i32> {
-    let is_meant = |pid: &i32| titles.iter().any(|title| is_titled(*pid, title));
-    processes::of(instance).all().into_iter().filter(is_meant).collect()
+    titled_among(processes::of(instance).all(), titles)
+}
+
+/// Between fork and exec, the shell for a `restore_command` or an `archive_command` has its parent's title. It is left
+/// out: a signal that is meant for the parent would kill it, and a standby exits when its `restore_command` is killed.
+fn titled_among(mut pids: Vec<i32>, titles: &[&str]) -> Vec<i32> {
+    let has_title = |pid| titles.iter().any(|title| is_titled(pid, title));
+    pids.retain(|pid| has_title(*pid) && Stat::of_live(*pid).is_some_and(|stat| !has_title(stat.parent)));
+    pids
 }
 
 /// The id and start time of the live postmaster, which together are unique.
@@ -274,9 +281,23 @@ fn bytes(pid: i32) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use std::io::Read;
+    use std::os::unix::process::CommandExt;
     use std::process::{Command, Stdio};
 
     use super::*;
+
+    #[test]
+    fn a_child_that_still_has_its_parents_title_is_not_taken_for_the_parent() {
+        let mut startup = Command::new("sh");
+        startup.arg0("postgres: startup").args(["-c", "( echo; read -r line ); true"]);
+        let mut startup = startup.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        startup.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+        let pid = i32::try_from(startup.id()).unwrap();
+        let both = family(pid);
+        assert!(is_titled(both[1], "startup"));
+        assert_eq!(titled_among(both, &["startup"]), [pid]);
+        startup.wait().unwrap();
+    }
 
     #[test]
     fn a_process_that_sleeps_does_nothing_and_its_program_is_seen() {
