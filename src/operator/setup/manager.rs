@@ -10,6 +10,7 @@ use super::server::Server;
 use super::units::stop_unit;
 use crate::instance::{installation, unit};
 use crate::operator::error::{Error, refused};
+use crate::policy::setup::patroni::OtherSlots;
 use crate::sys::Program;
 
 /// Patroni's copy of the configuration that its cluster shares, in the data directory.
@@ -96,6 +97,15 @@ impl Manager {
         }
     }
 
+    /// Those of a standby's physical slots that it has kept for the other members. It makes them again if it returns.
+    pub(super) fn member_slots(&self, server: &Server, slots: &[String]) -> Result<Vec<String>, Error> {
+        if self.kind != Kind::Patroni {
+            return Ok(Vec::new());
+        }
+        let Ok(others) = serde_json::from_slice::<OtherSlots>(&read_shared(server)?) else { return Ok(Vec::new()) };
+        Ok(slots.iter().filter(|slot| !others.may_include(slot)).cloned().collect())
+    }
+
     /// Asks first. In a pause it ends without stopping the server, and Patroni disarms its watchdog.
     pub(super) fn stop(&self, runner: &Runner) -> Result<(), Error> {
         if self.kind == Kind::Patroni {
@@ -125,9 +135,12 @@ fn starts_at_boot(unit: &str) -> bool {
     !unit::property(unit, "WantedBy").is_empty()
 }
 
+fn read_shared(server: &Server) -> Result<Vec<u8>, Error> {
+    installation::read(&server.instance, &server.paths.data.join(SHARED)).map_err(refused)
+}
+
 fn is_patroni_paused(server: &Server) -> Result<bool, Error> {
-    let text = installation::read(&server.instance, &server.paths.data.join(SHARED)).map_err(refused)?;
-    Ok(serde_json::from_slice::<Value>(&text).is_ok_and(|shared| shared["pause"] == true))
+    Ok(serde_json::from_slice::<Value>(&read_shared(server)?).is_ok_and(|shared| shared["pause"] == true))
 }
 
 /// The flags are in shared memory, and the functions in whichever database has the extension.

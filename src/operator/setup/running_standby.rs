@@ -86,10 +86,24 @@ impl Adoption<'_> {
         let finished = finishing(&copying_slot(&machine.name), &joining_slot(&machine.name));
         runner
             .run(&format!("tell {} that the standby is adopted", source.login.host), source.psql().input(&finished))?;
-        let slots = server.query(
-            "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE NOT active AND slot_type = 'physical'",
-        )?;
-        if !slots.is_empty() {
+        self.clear_unused_slots(runner, manager.as_ref())
+    }
+
+    /// Drops those that are known to be the former manager's, and warns of the others.
+    fn clear_unused_slots(&self, runner: &Runner, manager: Option<&Manager>) -> Result<(), Error> {
+        const UNUSED: &str = "SELECT slot_name FROM pg_replication_slots WHERE NOT active AND slot_type = 'physical'";
+        let mut unused: Vec<_> = self.server.query(UNUSED)?.lines().map(str::to_owned).collect();
+        let of_members = match manager {
+            Some(manager) => manager.member_slots(self.server, &unused)?,
+            None => Vec::new(),
+        };
+        if !of_members.is_empty() {
+            let step = format!("drop the former manager's slots {}", of_members.join(", "));
+            runner.run(&step, self.server.psql().input(&dropping(&of_members)))?;
+        }
+        unused.retain(|slot| !of_members.contains(slot));
+        if !unused.is_empty() {
+            let slots = unused.join(", ");
             runner.warn(&format!(
                 "nobody uses these slots here, and they retain WAL: {slots}; drop those of the former manager"
             ));

@@ -4,4 +4,5 @@ pub(crate) mod admission;
 pub(crate) mod configuration;
 pub(crate) mod corosync;
 pub(crate) mod membership;
+pub(crate) mod patroni;
 pub(crate) mod sbd;

@@ -87,6 +87,10 @@ fn undisturbed(lab: &Lab, work: impl FnOnce() -> Verdict) -> Verdict {
     lab.wait_until_all_in_sync(Rule::Any(1))?;
     assert_is_well(lab)?;
     demand(servers(lab)? == before, "a server was restarted")?;
+    for node in STANDBYS {
+        let slots = lab.sql(node, "select slot_name from pg_replication_slots where slot_name !~ '^pgbaton_'")?;
+        demand(slots.is_empty(), format!("these slots are left on {node}: {slots}"))?;
+    }
     says(lab, "srv1", "cat /var/log/pgbench.log; pkill -x pgbench", 0, &[])?;
     says(lab, "srv1", "! grep -i 'error\\|abort' /var/log/pgbench.log", 0, &[])?;
     says(lab, "srv1", NEVER_ALONE, 0, &[])?;
