@@ -128,10 +128,12 @@ impl<'a> Hand<'a> {
         let strike = self.strikes.iter().find(|strike| strike.kind == Kind::PromotedByHand);
         let Some(node) = strike.and_then(|strike| strike.nodes.first()) else { return Ok(Vec::new()) };
         let has_followed = |node: &String| {
+            if state.words.get(node).is_none_or(|words| words != "not to be promoted") {
+                return false;
+            }
             let log = self.lab.syslog(node).unwrap_or_default();
             let refusal = log.lines().rfind(|line| line.contains(&format!("{node} is not promoted: ")));
-            state.words.get(node).is_some_and(|words| words == "not to be promoted")
-                && refusal.is_some_and(|line| line.contains("that no promotion by Pacemaker made"))
+            refusal.is_some_and(|line| line.contains("that no promotion by Pacemaker made"))
         };
         if self.lab.plan.profile.has_sync() || !self.lab.nodes().iter().all(has_followed) {
             return Ok(Vec::new());
