@@ -167,6 +167,15 @@ impl Lab {
         })
     }
 
+    /// Waits until the record, if there is one, has only nodes whose instance runs.
+    pub(crate) fn wait_until_no_stopped_node_is_on_record(&self) -> Result<()> {
+        let state = self.state()?;
+        let running = BTreeSet::from_iter([state.promoted, state.unpromoted].concat());
+        wait::until_true(&format!("a record within {running:?}"), SYNC_LIMIT, || {
+            Ok(self.cib()?.sync_record().is_none_or(|record| record.nodes.is_subset(&running)))
+        })
+    }
+
     /// Waits until [`Self::left_of_sync`] finds nothing.
     pub(crate) fn wait_until_nothing_is_left_of_sync(&self, own: Option<&str>) -> Result<()> {
         wait::until("end of all that sync has made", REMOVAL_LIMIT, || {

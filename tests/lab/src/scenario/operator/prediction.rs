@@ -81,14 +81,14 @@ fn hold(lab: &Lab, fault: &Fault) -> Result<String> {
     Ok(format!("{:?} {node}", fault.kind))
 }
 
-/// A standby that came on record between the prediction and the loss would make it the loss of another state.
+/// A standby that joined or left the record between prediction and loss would make it the loss of another state.
 fn settle(lab: &Lab) -> Verdict {
     for standby in lab.standbys()? {
         if !lab.has_stopped_receiving(&standby)? {
             lab.wait_until_on_any_record(&standby)?;
         }
     }
-    Ok(())
+    lab.wait_until_no_stopped_node_is_on_record()
 }
 
 fn compare(lab: &Lab, lost: &str) -> Result<String> {
