@@ -8,13 +8,14 @@ use crate::error::Result;
 use crate::wait;
 
 const STOP_LIMIT: Duration = Duration::from_secs(60);
-/// Room on the volume besides the WAL that is there already, in MiB: some segments.
+/// The least room on the volume besides the WAL that is there already, in MiB: some segments.
 const ROOM: &str = "96";
 const BALLAST: &str = "ballast";
 
-/// The WAL moves to a tmpfs that takes the place of its directory.
+/// The WAL moves to a tmpfs that takes the place of its directory. At least a third of it is free, or `status` would
+/// warn of low space wherever earlier scenarios have left much WAL.
 const MOVE_OUT: &str = "set -e; cd \"$1\"
-    size=$(( $(du --summarize --block-size=1M pg_wal/. | cut --fields=1) + $2 ))
+    size=$(( $(du --summarize --block-size=1M pg_wal/. | cut --fields=1) * 3 / 2 + $2 ))
     mount -t tmpfs -o size=${size}m,mode=700 wal /mnt
     cp --archive pg_wal/. /mnt
     mount --move /mnt pg_wal";
