@@ -203,6 +203,9 @@ pub(crate) fn slow_address(lab: &Lab) -> Verdict {
 pub(crate) fn slow_resolver(lab: &Lab) -> Verdict {
     let [primary, here, _] = lab.cast()?;
     lab.wait_until_all_is_well(&here)?;
+    // Without time to query the servers, `status` shows what the agents have published, which lags by a monitor.
+    let published = format!("{} status", lab.as_haclient(&here)?);
+    wait::until_true("published states without issues", LIMIT, || lab.expect(&here, &published, &[0]).map(|_| true))?;
     let _slow = lab.impose(Condition::SlowResolver, &here)?;
     // On an idle machine the lookups just fit into the default timeout. Either way nobody is blamed.
     lab.expect(&here, "pgbaton status", &[0])?;
