@@ -210,6 +210,21 @@ fn a_vote_that_is_still_on_its_way_costs_no_failed_promotion() {
 
 #[test]
 #[ignore = "long"]
+fn the_candidates_own_vote_that_is_still_on_its_way_costs_no_failed_promotion() {
+    let Failover { cluster, best, behind, .. } = failover();
+    let election = Promotion::new(&best, &["srv2", "srv3"]);
+    election.announce(&[&behind, &best]);
+    let vote = cluster.attributes.paper("srv2");
+    cluster.attributes.set_paper("srv2", "");
+    let promotion = election.begin();
+    wait_until("the wait for srv2", || promotion.has_logged("waiting for this node's vote"));
+    cluster.attributes.set_paper("srv2", &vote);
+    promotion.finish().expect_code(0);
+    assert_eq!(best.seen(), Seen::Primary);
+}
+
+#[test]
+#[ignore = "long"]
 fn a_vote_that_the_attribute_daemon_refused_is_published_again() {
     let Failover { cluster, best, behind, .. } = failover();
     let election = Promotion::new(&best, &["srv2", "srv3"]);

@@ -167,10 +167,15 @@ pub(crate) fn confirm(
 fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Elected, Failure> {
     let own = cx.node.name()?;
     let mut fetches = Fetches::default();
+    let mut awaited_own_vote = None;
     let mut awaited_votes = None;
     let mut awaited_replay = None;
     loop {
-        let Facts { vote, voted_among, among, ballots, durable } = gather_facts(cx, &own, session, &fetches.lost)?;
+        let Some(facts) = gather_facts(cx, &own, session, &fetches.lost)? else {
+            wait_for_own_vote(cx, &mut awaited_own_vote)?;
+            continue;
+        };
+        let Facts { vote, voted_among, among, ballots, durable } = facts;
         if fetches.is_ballot_outdated {
             // However this action ends, the next node to be promoted must have the WAL that was fetched.
             voter::publish(cx, &Ballot::Vote(voted_among, vote.clone()))?;
@@ -229,16 +234,20 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
 }
 
 /// Reads the ballots, the records and this node's position. It may terminate clients that block the replay, and
-/// disqualify this node.
-fn gather_facts(cx: &Context, own: &NodeName, session: Option<&Session>, lost: &[NodeName]) -> Result<Facts, Failure> {
+/// disqualify this node. `None` if this node's vote is not among the ballots.
+fn gather_facts(
+    cx: &Context,
+    own: &NodeName,
+    session: Option<&Session>,
+    lost: &[NodeName],
+) -> Result<Option<Facts>, Failure> {
     let records = cx.records();
     let ((ballots, durable), settled_vote) =
         concurrently(|| records.while_reading_durable(|| records.ballots()), || voter::settled_position(cx, session));
     let ballots = ballots?;
     // Every promotion discards the votes, so one of this node's shows that the nodes were asked since the last.
     let Some(Ballot::Vote(voted_among, _)) = ballot_of(own, &ballots) else {
-        let notify = "set the meta attribute notify=true on the clone; if it is set, the next attempt will hold one";
-        return Err(Failure::generic(format!("no election was held before this promotion: {notify}")));
+        return Ok(None);
     };
     let voted_among = voted_among.clone();
     // Another ballot may name a voter that this node's does not, and that voter may have the most WAL.
@@ -252,7 +261,7 @@ fn gather_facts(cx: &Context, own: &NodeName, session: Option<&Session>, lost: &
     };
     let vote = lineage::limit_to_cluster_history(cx, vote, &durable);
     let durable = exclusion::disqualify_if_in_minority(cx, (own, &vote), &among, durable)?;
-    Ok(Facts { vote, voted_among, among, ballots, durable })
+    Ok(Some(Facts { vote, voted_among, among, ballots, durable }))
 }
 
 /// Waits for copies of this node's WAL, and sets `synchronous_standby_names` so that the record of synchronous commits
@@ -289,6 +298,21 @@ fn check_unreplayed(cx: &Context, until: Position, to_replay: u64) -> Result<(),
     let deadline = cx.deadline().at_most(cx.deadline().remaining() / 4);
     if let Some(why) = gap::why_short_of(cx.instance(), until, to_replay, deadline) {
         return Err(Failure::generic(format!("a promotion would not reach {until}: {why}")));
+    }
+    Ok(())
+}
+
+/// Sleeps briefly for this node's vote, and fails once it cannot be on its way any more. The vote passes through
+/// Corosync like any other, but the DC's order to promote its own instance does not.
+fn wait_for_own_vote(cx: &Context, awaited: &mut Option<Awaited>) -> Result<(), Failure> {
+    let awaited = awaited.get_or_insert_with(|| {
+        log::info!("election: waiting for this node's vote to be delivered");
+        Awaited { missing: 1, pace: Pace::up_to(DELIVERY / 20), until: before_promotion(cx).at_most(DELIVERY) }
+    });
+    let has_time = awaited.pace.step(awaited.until);
+    if !has_time {
+        let notify = "set the meta attribute notify=true on the clone; if it is set, the next attempt will hold one";
+        return Err(Failure::generic(format!("no election was held before this promotion: {notify}")));
     }
     Ok(())
 }
