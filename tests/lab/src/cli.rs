@@ -171,6 +171,7 @@ pub(crate) struct BootArgs {
 }
 
 pub(crate) fn obey(order: Order) -> Result<ExitCode> {
+    paths::refuse_bad_name()?;
     match order {
         Order::Up { bare: false, wish } => up(wish)?,
         Order::Up { bare: true, wish } => up_bare(&wish.try_into()?)?,

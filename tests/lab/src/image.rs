@@ -7,9 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use nix::fcntl::{Flock, FlockArg};
-
 use crate::error::{Doing, Error, Result, unexpected};
+use crate::lock::Lock;
 use crate::{package, paths, plan, run};
 
 const PACKAGES: &[&str] = &[
@@ -77,12 +76,7 @@ const REMOVE_LIMIT: Duration = Duration::from_secs(120);
 
 /// Makes the image unless a complete one is there.
 pub(crate) fn ensure(suite: &str) -> Result<()> {
-    fs::create_dir_all(paths::lab()).doing(|| format!("make {}", paths::lab().display()))?;
-    let path = paths::lab().join("image.lock");
-    let file = fs::File::create(&path).doing(|| format!("open {}", path.display()))?;
-    let _held = Flock::lock(file, FlockArg::LockExclusive)
-        .map_err(|(_, errno)| errno)
-        .doing(|| format!("lock {}", path.display()))?;
+    let _lock = Lock::wait_for(&format!("image-{suite}"))?;
     let image = paths::image(suite);
     let stamp = stamp(suite);
     if fs::read_to_string(image.join(STAMP)).is_ok_and(|there| there == stamp) {

@@ -1,4 +1,4 @@
-//! One lab at a time in a checkout.
+//! One command at a time changes a lab, or makes what all labs of a checkout share.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -30,6 +30,15 @@ impl Lock {
                 false => continue,
             }
         }
+    }
+
+    /// Waits until no other lab makes the shared thing of this name.
+    pub(crate) fn wait_for(name: &str) -> Result<Self> {
+        fs::create_dir_all(paths::lab()).doing(|| format!("make {}", paths::lab().display()))?;
+        let path = paths::lab().join(format!("{name}.lock"));
+        let file = File::create(&path).doing(|| format!("open {}", path.display()))?;
+        let held = Flock::lock(file, FlockArg::LockExclusive).map_err(|(_, errno)| errno);
+        Ok(Self { _held: held.doing(|| format!("lock {}", path.display()))? })
     }
 
     /// Removes the lock's file as well: nothing of the lab stays.

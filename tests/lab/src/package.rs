@@ -29,7 +29,7 @@ pub(crate) fn bring(node: &str, deb: &Path) -> Result<String> {
 
 /// The agent in it, unpacked on this machine. The next call replaces that file.
 pub(crate) fn binary(deb: &Path) -> Result<PathBuf> {
-    let tree = paths::lab().join("unpacked");
+    let tree = paths::unpacked();
     make_dir(&tree)?;
     run::check(Command::new("dpkg-deb").arg("--extract").arg(deb).arg(&tree), COMMAND_LIMIT)?;
     Ok(tree.join(BINARY))

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::error::{Doing, Result};
+use crate::error::{Doing, Result, unexpected};
 
 /// The power switch as it is seen inside a node.
 pub(crate) const SWITCH_IN_NODE: &str = "/run/power-switch.sock";
@@ -18,9 +18,31 @@ pub(crate) fn repository() -> PathBuf {
     member.ancestors().nth(2).unwrap_or(member).to_path_buf()
 }
 
-/// The name of this checkout's lab, in /run and among the control groups. The path itself is too long for a socket's name.
+/// The variable that names one of a checkout's labs.
+pub(crate) const NAME_VARIABLE: &str = "LAB_NAME";
+
+/// Empty for the usual lab.
+pub(crate) fn given_name() -> String {
+    std::env::var(NAME_VARIABLE).unwrap_or_default()
+}
+
+/// The name becomes part of a socket's path, and of directories that `lab down` removes.
+pub(crate) fn refuse_bad_name() -> Result<()> {
+    let name = given_name();
+    if name.len() <= 32 && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') {
+        return Ok(());
+    }
+    unexpected(format!("{NAME_VARIABLE} is '{name}'; use up to 32 letters, digits and '-'"))
+}
+
+fn with_name(stem: &str) -> String {
+    let name = given_name();
+    if name.is_empty() { stem.to_owned() } else { format!("{stem}-{name}") }
+}
+
+/// The lab's name in /run and among the control groups. The checkout's path is too long for a socket's name.
 pub(crate) fn name() -> String {
-    format!("pgbaton-lab-{:08x}", crc32c::crc32c(env!("CARGO_MANIFEST_DIR").as_bytes()))
+    with_name(&format!("pgbaton-lab-{:08x}", crc32c::crc32c(env!("CARGO_MANIFEST_DIR").as_bytes())))
 }
 
 /// Sockets, process ids, and the nodes' root directories. A tmpfs while the lab is up.
@@ -52,7 +74,12 @@ pub(crate) fn volume(node: &str) -> PathBuf {
 }
 
 pub(crate) fn volumes() -> PathBuf {
-    lab().join("data")
+    lab().join(with_name("data"))
+}
+
+/// Where the agent's package is unpacked on this machine.
+pub(crate) fn unpacked() -> PathBuf {
+    lab().join(with_name("unpacked"))
 }
 
 /// The node's data directory, as the machine sees it.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Doing, Error, Result};
+use crate::lock::Lock;
 use crate::node::power_cut;
 use crate::{image, paths, run};
 
@@ -69,6 +70,7 @@ fn oldest(installed: &Path) -> Result<u32> {
 
 fn layer(version: &str, major: u32) -> Result<PathBuf> {
     let [layer, unfinished] = ["", ".new"].map(|end| paths::lab().join(format!("postgresql-{version}{end}")));
+    let _lock = Lock::wait_for("postgresql")?;
     if layer.exists() {
         return Ok(layer);
     }
@@ -87,6 +89,7 @@ fn two_releases(suite: &str) -> Result<PathBuf> {
     if suite != "bookworm" {
         return Err(Error::Missing(format!("Debian's PostgreSQL 15 and 17 need the suite bookworm, not {suite}")));
     }
+    let _lock = Lock::wait_for("postgresql")?;
     if layer.exists() {
         return Ok(layer);
     }

@@ -24,6 +24,7 @@ pub(crate) fn boot(name: &str, services: bool) -> Result<ExitCode> {
     let mut init = Command::new(paths::SELF)
         .args(["node-init", name, services])
         .env_clear()
+        .env(paths::NAME_VARIABLE, paths::given_name())
         .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
         .env("LANG", "C.UTF-8")
         .env("HOME", "/root")
