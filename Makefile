@@ -195,13 +195,12 @@ lab: lab-ready
 lab-down: lab-build
 	$(LAB) down
 
-# Nothing stays up afterwards, whatever the end was. The token is that of `pgbaton create` and the examples.
+# Nothing stays up afterwards, whatever the end was.
 demo demo-sites: BUILD = demo
 demo demo-sites: DEB_DIR = $(TARGET)/demo/deb
 demo demo-sites:
 	@$(MAKE) --no-print-directory lab-ready BUILD=$(BUILD) DEB_DIR=$(DEB_DIR)
-	@status=0; LAB_TOKEN=$${LAB_TOKEN:-1000} \
-		$(LAB) $@ --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
+	@status=0; $(LAB) $@ --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
 # EARLIER=COMMIT measures that version as well, or SYNC=on this one with sync=on; BENCH_OPTIONS are those of `lab bench`.
 EARLIER_TREE = $(TARGET)/lab/earlier
@@ -265,11 +264,10 @@ lab-upgrades:
 	@for release in $(RELEASES); do \
 		$(MAKE) --no-print-directory lab-scenarios RELEASED=$$release SCENARIOS="upgrade_and_downgrade sync_upgrade" || exit 1; done
 
-# The short ones run with the examples' token, which saves four seconds for each lost node.
 # SCENARIOS="cold_start ..." runs these only; `$(LAB) scenario --list` names them.
 lab-scenarios: lab-ready
 	$(if $(UPGRADES),@$(MAKE) --no-print-directory lab-released)
-	@status=0; $(if $(SHORT),LAB_TOKEN=$${LAB_TOKEN:-1000}) \
+	@status=0; \
 		$(LAB) scenario --install $(DEB) $(if $(UPGRADES),--released $(RELEASED_TREE)/*.deb) $(if $(SHORT),--short) \
 		$(LAB_OPTIONS) $(SCENARIOS) || status=$$?; $(LAB) down; exit $$status
 

@@ -20,6 +20,8 @@ pub(crate) const NETWORK_CIDR: &str = "192.0.2.0/24";
 /// In the place of an example's name: no other scenario takes such a lab for its own.
 pub(crate) const BARE: &str = "bare";
 pub(crate) const PGBATON: &str = "ocf:pgbaton:postgresql";
+/// What `pgbaton create` and the examples set.
+const TOKEN: u64 = 1000;
 const FIRST_NODE: usize = 11;
 const WITNESS: usize = 50;
 const FIRST_MACHINE: usize = 150;
@@ -68,6 +70,8 @@ pub(crate) struct Plan {
     pub systemd: bool,
     /// Whether the lab has set up SBD with watchdogs, in the place of its fence devices.
     pub sbd: bool,
+    /// Corosync's token timeout in milliseconds, where the lab writes its configuration.
+    pub token: u64,
     pub disks: Disks,
     pub profile: Profile,
 }
@@ -85,6 +89,7 @@ impl Plan {
         }
         Ok(Self {
             suite: suite()?,
+            token: token()?,
             postgresql,
             nodes,
             example: example.to_owned(),
@@ -267,6 +272,11 @@ pub(crate) fn machine_address(number: usize) -> String {
     format!("{NETWORK}.{}", FIRST_MACHINE + number % (FIRST_CLIENT - FIRST_MACHINE))
 }
 
+pub(crate) fn token() -> Result<u64> {
+    let Ok(text) = std::env::var("LAB_TOKEN") else { return Ok(TOKEN) };
+    text.parse().or_else(|_| unexpected(format!("LAB_TOKEN is '{text}'; give a number of milliseconds")))
+}
+
 /// The release of Debian that the nodes run: the machine's own, unless LAB_SUITE names another.
 pub(crate) fn suite() -> Result<String> {
     if let Ok(suite) = std::env::var("LAB_SUITE") {
@@ -316,6 +326,7 @@ mod tests {
         let profile = Profile::default();
         Plan {
             suite: String::new(),
+            token: TOKEN,
             postgresql: Postgresql::default(),
             nodes,
             example,

@@ -13,7 +13,7 @@ use crate::cluster::{claim, instances};
 use crate::error::{Error, Result};
 use crate::profile::Cascade;
 use crate::wait::{self, Seen};
-use crate::{package, paths, switch};
+use crate::{package, paths, plan, switch};
 
 const FIRST_LIMIT: Duration = Duration::from_secs(90);
 const MEND_LIMIT: Duration = Duration::from_secs(90);
@@ -42,6 +42,7 @@ pub(super) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
     lab.plan.example == wish.example
         && lab.plan.agent == wish.agent
         && wish.postgresql().is_ok_and(|wanted| lab.plan.postgresql == wanted)
+        && plan::token().is_ok_and(|wanted| lab.plan.token == wanted)
         && lab.plan.checksums == wish.checksums
         && lab.plan.clocks == wish.clocks
         && lab.plan.systemd == wish.needs_systemd()

@@ -167,7 +167,7 @@ fn hosts(plan: &Plan) -> String {
     std::iter::once("127.0.0.1 localhost\n".to_owned()).chain(nodes).collect()
 }
 
-/// Corosync's default timings; what a user's `pcs cluster setup` would write.
+/// What a user's `pcs cluster setup` would write.
 fn corosync_conf(plan: &Plan) -> String {
     let nodes: String = plan
         .cluster_nodes()
@@ -180,17 +180,12 @@ fn corosync_conf(plan: &Plan) -> String {
         .collect();
     format!(
         "totem {{\n    version: 2\n    cluster_name: lab\n    transport: knet\n    crypto_cipher: aes256\n    \
-         crypto_hash: sha256\n{}}}\n\nnodelist {{\n{nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n{}}}\n\n\
+         crypto_hash: sha256\n    token: {}\n}}\n\nnodelist {{\n{nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n{}}}\n\n\
          logging {{\n    to_logfile: yes\n    logfile: /var/log/corosync/corosync.log\n    to_syslog: no\n    \
          timestamp: hires\n}}\n",
-        token(),
+        plan.token,
         votes(plan)
     )
-}
-
-/// Corosync's default, unless LAB_TOKEN gives other milliseconds.
-fn token() -> String {
-    std::env::var("LAB_TOKEN").map(|token| format!("    token: {token}\n")).unwrap_or_default()
 }
 
 fn votes(plan: &Plan) -> String {

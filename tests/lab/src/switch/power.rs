@@ -17,10 +17,9 @@ use crate::plan::{Node, Plan};
 use crate::wait::{self, Seen};
 
 const BOOT_LIMIT: Duration = Duration::from_secs(10);
-/// Between a fenced node's power and its first program. Longer than corosync's token and consensus timeouts together
-/// (8.1 s): a node that is back before the others have missed it hears of its own fencing, and Pacemaker ends for good.
-const SELF_TEST: Duration = Duration::from_millis(8500);
-/// The same with a quorum device, for whose vote the others may wait before they look at who is lost (seen: 13 s).
+/// Corosync's default: the milliseconds that each node after the second adds to the token timeout.
+const TOKEN_COEFFICIENT: u64 = 650;
+/// The others may wait for a quorum device's vote before they look at who is lost (seen: 13 s).
 const SELF_TEST_BESIDE_DEVICE: Duration = Duration::from_secs(20);
 /// After a reset by SBD the node is back as soon as a virtual machine, which `SBD_DELAY_START` has to make up for.
 const QUICK_SELF_TEST: Duration = Duration::from_secs(2);
@@ -93,10 +92,21 @@ impl Board {
         Ok("on".to_owned())
     }
 
-    /// Takes the power and answers; the node boots after [`SELF_TEST`], as real machines do. One that the others have
+    /// Takes the power and answers; the node boots after [`Self::self_test`], as real machines do. One that the others have
     /// lost already boots at once.
     pub(super) fn reboot(self: &Arc<Self>, name: &str) -> Result<String> {
-        self.off_for(name, if self.plan.witness().is_some() { SELF_TEST_BESIDE_DEVICE } else { SELF_TEST })
+        self.off_for(name, self.self_test())
+    }
+
+    /// Between a fenced node's power and its first program. Longer than Corosync's token and consensus timeouts together:
+    /// a node that is back before the others have missed it hears of its own fencing, and Pacemaker ends for good.
+    fn self_test(&self) -> Duration {
+        if self.plan.witness().is_some() {
+            return SELF_TEST_BESIDE_DEVICE;
+        }
+        let token = self.plan.token + TOKEN_COEFFICIENT * self.plan.cluster_nodes().skip(2).count() as u64;
+        let consensus = token * 6 / 5;
+        Duration::from_millis(token + consensus) + wait::MARGIN
     }
 
     /// What a watchdog does.
