@@ -103,16 +103,11 @@ pub(crate) enum Order {
     DemoSites(WishArgs),
     /// Run the named scenarios, or all
     Scenario {
-        names: Vec<String>,
         /// Show the names
         #[arg(long)]
         list: bool,
-        /// Without names: run only those of `make test`
-        #[arg(long)]
-        short: bool,
-        /// The package of the released version, for the scenarios that upgrade from it
-        #[arg(long, value_name = "DEB")]
-        released: Option<PathBuf>,
+        #[command(flatten)]
+        choice: scenario::Choice,
         #[command(flatten)]
         wish: WishArgs,
     },
@@ -193,10 +188,10 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
             let _lock = Lock::take()?;
             demo::show_sites(&wish.try_into()?)?;
         }
-        Order::Scenario { list: true, .. } => scenario::list(),
-        Order::Scenario { names, short, released, wish, .. } => {
+        Order::Scenario { list: true, choice, .. } => scenario::list(&choice)?,
+        Order::Scenario { choice, wish, .. } => {
             let _lock = Lock::take()?;
-            return scenario::run(&names, short, &wish.try_into()?, paths::whole(released.as_deref())?.as_deref());
+            return scenario::run(&choice, &wish.try_into()?);
         }
         Order::Bench(args) => {
             let _lock = Lock::take()?;

@@ -107,6 +107,10 @@ pub(crate) fn power_socket() -> PathBuf {
     run().join("power-switch.sock")
 }
 
+pub(crate) fn power_log() -> PathBuf {
+    run().join("power-switch.log")
+}
+
 pub(crate) fn plan() -> PathBuf {
     run().join("plan.json")
 }

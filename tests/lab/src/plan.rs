@@ -163,7 +163,7 @@ impl Plan {
 
     /// Whether the lab has left the database and the cluster to the scenario.
     pub(crate) fn is_bare(&self) -> bool {
-        self.example == BARE
+        self.example.starts_with(BARE)
     }
 
     pub(crate) fn has_watchdogs(&self) -> bool {

@@ -8,6 +8,7 @@ use crate::error::{Error, Result};
 pub(crate) const MARGIN: Duration = Duration::from_secs(2);
 const FIRST_STEP: Duration = Duration::from_millis(2);
 const LAST_STEP: Duration = Duration::from_millis(100);
+const SETTLING_STEP: Duration = Duration::from_millis(400);
 
 /// What one look at the condition gave.
 #[derive(Debug)]
@@ -18,9 +19,23 @@ pub(crate) enum Seen<T> {
 }
 
 /// Looks again and again until the condition holds. An error in a look counts as "not yet".
-pub(crate) fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Result<Seen<T>>) -> Result<T> {
+pub(crate) fn until<T>(what: &str, limit: Duration, look: impl FnMut() -> Result<Seen<T>>) -> Result<T> {
+    poll(what, limit, FIRST_STEP, LAST_STEP, look)
+}
+
+/// [`until`] for a state that lasts. Each look starts several programs, which take the cores from the cluster.
+pub(crate) fn until_settled<T>(what: &str, limit: Duration, look: impl FnMut() -> Result<Seen<T>>) -> Result<T> {
+    poll(what, limit, LAST_STEP, SETTLING_STEP, look)
+}
+
+fn poll<T>(
+    what: &str,
+    limit: Duration,
+    mut step: Duration,
+    last_step: Duration,
+    mut look: impl FnMut() -> Result<Seen<T>>,
+) -> Result<T> {
     let start = Instant::now();
-    let mut step = FIRST_STEP;
     loop {
         let last = match look() {
             Ok(Seen::Yes(value)) => return Ok(value),
@@ -31,7 +46,7 @@ pub(crate) fn until<T>(what: &str, limit: Duration, mut look: impl FnMut() -> Re
             return Err(Error::Timeout { what: what.to_owned(), limit_ms: limit.as_millis(), last });
         }
         std::thread::sleep(step);
-        step = (step * 3 / 2).min(LAST_STEP);
+        step = (step * 3 / 2).min(last_step);
     }
 }
 

@@ -263,7 +263,7 @@ pub(super) fn prepare_archive(plan: &Plan) -> Result<()> {
 }
 
 pub(super) fn start_switch() -> Result<()> {
-    let log = paths::run().join("power-switch.log");
+    let log = paths::power_log();
     let log = File::options().create(true).append(true).open(&log).doing(|| format!("open {}", log.display()))?;
     let log_too = log.try_clone().doing(|| "open the power switch's log".to_owned())?;
     Command::new(paths::SELF)
@@ -288,7 +288,7 @@ pub(crate) fn wait_until_all_online(plan: &Plan) -> Result<()> {
     let Some(first) = plan.cluster_nodes().next() else {
         return Ok(());
     };
-    wait::until("all nodes online", ONLINE_LIMIT, || {
+    wait::until_settled("all nodes online", ONLINE_LIMIT, || {
         let state = State::seen_by(&first.name)?;
         Ok(match state.online.len() == expected && state.quorum {
             true => Seen::Yes(()),

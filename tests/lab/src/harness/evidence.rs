@@ -30,7 +30,7 @@ pub(crate) fn keep_in(lab: &Lab, dir: &Path, reason: &str) -> Result<()> {
     for (number, history) in lab.histories().iter().enumerate() {
         write(&dir.join(format!("client-{number}.txt")), history);
     }
-    copy(&paths::run().join("power-switch.log"), &dir.join("power-switch.log"));
+    copy(&paths::power_log(), &dir.join("power-switch.log"));
     for node in lab.nodes() {
         let target = dir.join(&node);
         fs::create_dir_all(&target).doing(|| format!("make {}", target.display()))?;

@@ -27,12 +27,6 @@ impl Lab {
         self.wait_for_full_strength_within(FULL_STRENGTH_LIMIT)
     }
 
-    /// [`Self::wait_for_full_strength`] where a standby may have been away from more WAL than is kept by default: that one is
-    /// made anew, as a person would.
-    pub(crate) fn wait_for_full_strength_with_a_hand(&self) -> Result<()> {
-        full_strength::wait_with_a_hand(self, FULL_STRENGTH_LIMIT)
-    }
-
     /// [`Self::wait_for_full_strength`] where a node has much to fetch.
     pub(crate) fn wait_for_full_strength_within(&self, limit: Duration) -> Result<()> {
         full_strength::wait_for(self, limit)
@@ -50,10 +44,10 @@ impl Lab {
         })
     }
 
-    /// Nothing is listed under "Failed Resource Actions", or not for long.
+    /// Nothing is listed under "Failed Resource Actions", or not for long, and the logs show no unexpected failure.
     pub(crate) fn assert_no_failures(&self) -> Result<()> {
         match &self.wait_until_nothing_is_degraded()?.failures[..] {
-            [] => Ok(()),
+            [] => self.assert_only_expected_failures(),
             failures => unexpected(format!("no failed action expected, there are: {}", failures.join("; "))),
         }
     }
@@ -65,8 +59,9 @@ impl Lab {
 
     /// The failure that was made is listed, once, and no other.
     pub(crate) fn assert_only_failure(&self, operation: &str, node: &str) -> Result<()> {
+        self.expect_failure(operation, node);
         match &self.wait_until_nothing_is_degraded()?.failures[..] {
-            [one] if is_failure_of(one, operation, node) => Ok(()),
+            [one] if is_failure_of(one, operation, node) => self.assert_only_expected_failures(),
             failures => unexpected(format!(
                 "exactly one failed {operation} on {node} expected, there are: {}",
                 failures.join("; ")
@@ -76,6 +71,7 @@ impl Lab {
 
     /// Waits until Pacemaker lists the failure that was made.
     pub(crate) fn wait_for_failure(&self, operation: &str, node: &str) -> Result<()> {
+        self.expect_failure(operation, node);
         let made = |failure: &String| is_failure_of(failure, operation, node);
         let what = format!("a failed {operation} on {node}");
         self.wait_until(&what, FAILURE_LIMIT, |state| state.failures.iter().any(made)).map(drop)

@@ -23,7 +23,8 @@ const STOP_LIMIT: Duration = Duration::from_secs(60);
 /// What the agent says of an instance that has diverged, and lacks what a rewind begins with.
 const NOT_REWOUND: &str = "cannot be rewound";
 
-/// Mends the lab that is up, or builds a new one when there is none or it cannot be mended.
+/// Mends the lab that is up, or builds a new one when there is none or it cannot be mended. That hides whatever was
+/// wrong, so it is only for a lab that has been judged already, or that somebody else has left.
 pub(crate) fn reach(wish: &Wish) -> Result<Lab> {
     match Lab::attach() {
         Ok(lab) if is_as_wished(&lab, wish) => mend(&lab).map(|()| lab).or_else(|reason| {
@@ -35,7 +36,7 @@ pub(crate) fn reach(wish: &Wish) -> Result<Lab> {
 }
 
 /// Whether this lab is the wanted one, with the agent as it was built last.
-pub(super) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
+pub(crate) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
     let wanted = wish.install.as_deref().map(|deb| fs::read(package::binary(deb).ok()?).ok());
     let installed = |node: &str| fs::read(paths::upper(node).join(package::BINARY)).ok();
     let is_installed = |node: &String| wanted.as_ref().is_none_or(|wanted| *wanted == installed(node));
@@ -65,7 +66,7 @@ pub(crate) fn build_anew(wish: &Wish) -> Result<Lab> {
 
 /// Waits until all nodes and instances are well, whatever failures are listed.
 pub(crate) fn wait_for(lab: &Lab, limit: Duration) -> Result<()> {
-    wait::until("full strength", limit, || {
+    wait::until_settled("full strength", limit, || {
         Ok(match shortfall_of_today(lab, &lab.state()?)? {
             None => Seen::Yes(()),
             Some(missing) => Seen::NotYet(missing),
@@ -205,6 +206,11 @@ fn mend(lab: &Lab) -> Result<()> {
     }
     lab.nodes().iter().try_for_each(|node| lab.take_wal_volume_back(node))?;
     wait_or_rebuild(lab)?;
+    tidy(lab, had_sync)
+}
+
+/// Waits until the agent has acted on the parameters that were taken back, and removes what the nodes have kept aside.
+pub(super) fn tidy(lab: &Lab, had_sync: bool) -> Result<()> {
     if had_sync {
         lab.wait_until_sync_is_taken_back()?;
         wait_for(lab, MEND_LIMIT)?;
@@ -262,17 +268,7 @@ fn refused_as_diverged(state: &State) -> impl Iterator<Item = String> {
     })
 }
 
-/// Waits until all is well, with that one step by hand where it is asked for.
-pub(crate) fn wait_with_a_hand(lab: &Lab, limit: Duration) -> Result<()> {
-    let behind = wait::until("full strength, or a standby that is too far behind", limit, || {
-        let Some(missing) = shortfall(lab)? else { return Ok(Seen::Yes(None)) };
-        Ok(too_far_behind(&lab.state()?).map_or(Seen::NotYet(missing), |node| Seen::Yes(Some(node))))
-    })?;
-    behind.map_or(Ok(()), |node| rebuild(lab, &node))?;
-    wait_for(lab, limit)
-}
-
-fn undo_what_scenarios_do(lab: &Lab) -> Result<()> {
+pub(super) fn undo_what_scenarios_do(lab: &Lab) -> Result<()> {
     let after_fencing = match lab.plan.agent_takes_crashed_primary_back() {
         true => "boots",
         false => "boots-without-services",

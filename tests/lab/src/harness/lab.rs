@@ -1,6 +1,6 @@
 //! The lab as a scenario sees it: who is primary, what can be broken, what can be waited for.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,6 +9,8 @@ use std::time::Duration;
 use super::client::Client;
 use super::full_strength;
 use super::history::History;
+use super::incidents::Expected;
+use super::proof::Ending;
 use crate::cluster::node_shell::{COMMAND_LIMIT, check_on, check_on_within, run_on, sql_on, sql_on_within};
 use crate::cluster::state::{RESOURCE, Roles, State};
 use crate::error::{Doing, Error, Result, unexpected};
@@ -41,7 +43,11 @@ pub(crate) struct Lab {
 
 /// What the harness keeps about the scenario that runs.
 #[derive(Debug, Default)]
-struct Notes {
+pub(super) struct Notes {
+    pub expected: Expected,
+    pub ending: Ending,
+    /// The nodes whose cluster services it has stopped.
+    pub stopped: HashSet<String>,
     outages: Vec<Duration>,
     histories: Vec<Arc<Mutex<History>>>,
     /// What else is worth a line of the verdict.
@@ -199,6 +205,8 @@ impl Lab {
 
     /// Takes a node's power. The cluster's fencing gives it back, unless [`Self::stays_off_after_fencing`] was said.
     pub(crate) fn power_off(&self, node: &str) -> Result<()> {
+        self.expect_fencing(node);
+        self.notes().stopped.remove(node);
         switch::order(&format!("off {node}")).map(drop)
     }
 
@@ -222,6 +230,7 @@ impl Lab {
     }
 
     pub(crate) fn cut(&self, node: &str) -> Result<()> {
+        self.expect_fencing(node);
         switch::order(&format!("cut {node}")).map(drop)
     }
 
@@ -244,6 +253,7 @@ impl Lab {
     }
 
     pub(crate) fn freeze(&self, node: &str) -> Result<()> {
+        self.expect_fencing(node);
         switch::group(node)?.freeze()
     }
 
@@ -268,6 +278,7 @@ impl Lab {
     /// Stops Pacemaker (with the resources) and corosync on the nodes, all at the same time, as an administrator would.
     pub(crate) fn stop_services(&self, nodes: &[String]) -> Result<()> {
         for node in nodes {
+            self.notes().stopped.insert(node.clone());
             check_on(node, &["pkill", "-TERM", "-x", "pacemakerd"])?;
         }
         for node in nodes {
@@ -291,6 +302,7 @@ impl Lab {
 
     /// Starts corosync and Pacemaker on a node that runs neither.
     pub(crate) fn start_services(&self, node: &str) -> Result<()> {
+        self.notes().stopped.remove(node);
         let start = if self.plan.systemd { "systemctl start pacemaker" } else { START_SERVICES };
         self.try_run(node, &["bash", "-c", start], SERVICES_START_LIMIT).map(drop)
     }
@@ -429,7 +441,7 @@ impl Lab {
         histories.iter().map(|history| history.lock().unwrap_or_else(PoisonError::into_inner).text()).collect()
     }
 
-    fn notes(&self) -> MutexGuard<'_, Notes> {
+    pub(super) fn notes(&self) -> MutexGuard<'_, Notes> {
         self.notes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

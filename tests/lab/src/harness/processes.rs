@@ -20,6 +20,9 @@ const IS_AT_WORK: &str = "for pid in $(pgrep -u postgres -x postgres); do
 impl Lab {
     /// A signal (KILL, STOP, CONT) to all PostgreSQL processes of the node at once, whichever server's they are.
     pub(crate) fn signal_server(&self, node: &str, signal: &str) -> Result<()> {
+        if signal != "CONT" {
+            self.expect_failure("monitor", node);
+        }
         check_on(node, &["pkill", &format!("-{signal}"), "-u", "postgres", "-x", "postgres"]).map(drop)
     }
 

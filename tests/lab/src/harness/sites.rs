@@ -39,7 +39,12 @@ pub(crate) fn reach(wish: &Wish) -> Result<Lab> {
         standby.wait_until_it_follows()
     };
     match Lab::attach() {
-        Ok(lab) if full_strength::is_as_wished(&lab, &sites::wish(wish)) && is_well(&lab).is_ok() => Ok(lab),
+        Ok(lab) if full_strength::is_as_wished(&lab, &sites::wish(wish)) => {
+            is_well(&lab).map(|()| lab).or_else(|reason| {
+                println!("    the lab is built anew: {reason}");
+                build_anew(wish)
+            })
+        }
         _ => build_anew(wish),
     }
 }

@@ -55,7 +55,9 @@ impl Lab {
 
     /// Waits until each node has a slot for each other one, and each standby uses its own on the primary.
     pub(crate) fn wait_for_slots(&self) -> Result<()> {
-        wait::until("slots on all nodes", SLOTS_LIMIT, || Ok(self.lack_of_slots()?.map_or(Seen::Yes(()), Seen::NotYet)))
+        wait::until_settled("slots on all nodes", SLOTS_LIMIT, || {
+            Ok(self.lack_of_slots()?.map_or(Seen::Yes(()), Seen::NotYet))
+        })
     }
 
     fn lack_of_slots(&self) -> Result<Option<String>> {

@@ -178,7 +178,7 @@ impl Lab {
 
     /// Waits until [`Self::left_of_sync`] finds nothing.
     pub(crate) fn wait_until_nothing_is_left_of_sync(&self, own: Option<&str>) -> Result<()> {
-        wait::until("end of all that sync has made", REMOVAL_LIMIT, || {
+        wait::until_settled("end of all that sync has made", REMOVAL_LIMIT, || {
             Ok(self.left_of_sync(own)?.map_or(Seen::Yes(()), Seen::NotYet))
         })
     }
@@ -189,7 +189,7 @@ impl Lab {
 
     /// The agent removes what is its own; [`USERS_OWN`] is removed here when the agent has given it back.
     pub(super) fn wait_until_sync_is_taken_back(&self) -> Result<()> {
-        wait::until("end of all that sync has made", REMOVAL_LIMIT, || {
+        wait::until_settled("end of all that sync has made", REMOVAL_LIMIT, || {
             for node in self.nodes() {
                 if self.altered_standby_names(&node)? == [line_of(USERS_OWN)] {
                     self.sql(&node, "alter system reset synchronous_standby_names")?;

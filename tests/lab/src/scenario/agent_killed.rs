@@ -39,6 +39,8 @@ pub(super) fn agent_killed_in_stop(lab: &Lab) -> Verdict {
     for moment in MOMENTS {
         let old = lab.primary()?;
         let before = lab.boots();
+        lab.expect_failure("stop", &old);
+        lab.expect_fencing(&old);
         let ambush = lab.ambush(&old, "stop", moment)?;
         lab.standby_mode(&old, true)?;
         ambush.wait()?;

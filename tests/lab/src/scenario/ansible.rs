@@ -33,7 +33,9 @@ fn play(lab: &Lab, commands: &str, code: i32) -> Result<String> {
 fn equip(machines: &Lab) -> Result<Lab> {
     install(&only(machines, &[ADMIN]))?;
     everywhere(machines, SSH)?;
-    Ok(only(machines, &MACHINES[..3]))
+    let nodes = only(machines, &MACHINES[..3]);
+    nodes.declare_final_cluster();
+    Ok(nodes)
 }
 
 /// The first run fails at its last step, the second finishes it, and the third changes nothing.

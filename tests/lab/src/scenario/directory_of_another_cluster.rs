@@ -17,6 +17,7 @@ pub(super) fn directory_of_another_cluster(lab: &Lab) -> Verdict {
     let client = lab.writing_client()?;
     let logged_before = lab.syslog(&standby)?.len();
 
+    lab.expect_failure("start", &standby);
     lab.while_stopped(&standby, |lab| {
         lab.set_data_directory_aside(&standby)?;
         lab.make_another_instance(&standby)

@@ -59,6 +59,7 @@ fn walk_through(lab: &Lab) -> Verdict {
 
     lab.standby_mode("srv3", true)?;
     lab.wait_until_idle()?;
+    lab.expect_failure("start", "srv3");
     lab.run("srv3", &["rm", "-r", &data])?;
     lab.standby_mode("srv3", false)?;
     lab.wait_until_idle()?;
@@ -125,6 +126,7 @@ pub(super) fn without_an_address(lab: &Lab) -> Verdict {
 pub(super) fn without_vip(lab: &Lab) -> Lab {
     let mut lab = lab.clone();
     lab.plan.example += "-without-vip";
+    lab.declare_final_cluster();
     lab
 }
 

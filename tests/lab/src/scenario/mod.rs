@@ -15,6 +15,7 @@ mod directory_of_another_cluster;
 mod empty_data_directory;
 mod encrypted;
 mod fencing;
+mod journal;
 mod layouts;
 mod life_of_a_large_database;
 mod moving_in;
@@ -44,6 +45,7 @@ mod runner;
 mod scheduled;
 mod scores_erased;
 mod setup;
+mod shard;
 mod shared_hba;
 mod sigkill_of_a_standbys_processes;
 mod sigkill_of_the_attribute_daemon;
@@ -79,7 +81,7 @@ use crate::harness::{self, Lab};
 use crate::node::power_cut::Disks;
 use crate::postgresql::TWO_RELEASES;
 
-pub(crate) use runner::{list, run};
+pub(crate) use runner::{Choice, list, run};
 
 /// What a scenario comes to: nothing to say, or what went otherwise than told.
 pub(crate) type Verdict = Result<()>;
@@ -665,7 +667,11 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("reads_address", reads::address, Version::AtLeast("13")),
     spoiling("reads_delayed_standby", reads::delayed_standby, Version::AtLeast("13")),
     Scenario { fresh: true, ..scenario("doctor_in_a_failing_cluster", operator::doctor::doctor_in_a_failing_cluster) },
-    Scenario { fresh: true, ..scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
+    Scenario {
+        fresh: true,
+        spoils: true,
+        ..scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster)
+    },
     Scenario { fresh: true, ..by_hand("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
     spoiling("minor_upgrade", versions::upgrades::minor, Version::Exactly(versions::upgrades::MINOR[0])),
     Scenario { bare: true, ..before_upgrade("major_upgrade", versions::major::in_debians_layout) },

@@ -13,6 +13,7 @@ const WITHOUT_A_VOTE: Duration = Duration::from_secs(150);
 pub(super) fn crash_while_a_standby_is_in_maintenance(lab: &Lab) -> Verdict {
     let (primary, standby) = (lab.primary()?, lab.a_standby()?);
     let client = lab.writing_client()?;
+    lab.expect_failures_of("pgsql", "promote");
     in_maintenance(lab, &standby, || {
         lab.signal_server(&primary, "KILL")?;
         lab.wait_for_failure("monitor", &primary)?;

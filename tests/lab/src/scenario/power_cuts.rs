@@ -67,6 +67,7 @@ fn attempt(lab: &Lab, node: &str, line: &str, is_done: &dyn Fn() -> bool) -> Res
     let boots = lab.boots();
     let output = lab.try_run(node, &["bash", "-c", &format!("{PASSWORDS}\n{CUT_AT_A_NEW_STEP}"), line], LIMIT);
     if lab.boots().get(node) != boots.get(node) {
+        lab.expect_fencing(node);
         return Ok(Seen::Yes(true));
     }
     let output = output?;

@@ -19,6 +19,7 @@ pub(super) fn candidates_startup_process_hangs(lab: &Lab) -> Verdict {
     let (client, new) = (lab.writing_client()?, lab.a_standby()?);
     lab.wait_until_all_caught_up()?;
     lab.signal_process(&new, "startup", "STOP")?;
+    lab.expect_failure("promote", &new);
     let timeline = lab.timeline(&lab.primary()?)?;
 
     lab.ask_for_switchover_to(&new)?;
@@ -55,7 +56,10 @@ pub(super) fn archive_command_never_returns_at_a_switchover(lab: &Lab) -> Verdic
 
     lab.switch_over_to(&first)?;
 
-    end(lab, client)
+    end(lab, client)?;
+    // Only a restart takes `archive_mode` back.
+    lab.configure(&new, "")?;
+    lab.restart_instance(&new)
 }
 
 /// As after an error of the disk: nothing can be written any more, not even by who may do everything.
@@ -64,6 +68,9 @@ pub(super) fn primarys_data_cannot_be_written(lab: &Lab) -> Verdict {
     client.wait_for_rows(50)?;
     let before = lab.boots();
 
+    for operation in ["monitor", "demote", "start"] {
+        lab.expect_failure(operation, &old);
+    }
     change_flags(&old, "+i")?;
     let moved = lab.wait_for_another_primary(&old).and_then(|_| client.wait_for_rows(50));
     change_flags(&old, "-i")?;

@@ -93,7 +93,8 @@ pub(crate) fn address(lab: &Lab) -> Verdict {
     lab.wait_for_words(&first, "streaming")?;
     lab.assert_no_failures()?;
     lab.expect(&primary, &format!("pcs resource ban pgsql-clone {primary} >&2"), &[0])?;
-    wait_for_address_on(lab, &[&first])
+    wait_for_address_on(lab, &[&first])?;
+    lab.clear_moves()
 }
 
 pub(crate) fn delayed_standby(lab: &Lab) -> Verdict {

@@ -29,6 +29,8 @@ pub(super) fn remote_node(lab: &Lab) -> Verdict {
     lab.wait_until_all_in_sync(Rule::Any(1))?;
     lab.wait_until_all_is_well(REMOTE)?;
 
+    lab.expect_failures_of(REMOTE, "monitor");
+    lab.expect_failures_of(REMOTE, "start");
     lab.stays_off_after_fencing(REMOTE)?;
     lab.power_off(REMOTE)?;
     lab.wait_for_another_primary(REMOTE)?;

@@ -16,6 +16,7 @@ const EXPRESSIONS: &[&str] = &["wal_log_hints", "checksums"];
 pub(super) fn rewind_impossible_is_refused(lab: &Lab) -> Verdict {
     let primary = lab.primary()?;
     let logged_before = lab.syslog(&primary)?.len();
+    lab.expect_failure("start", &primary);
     let story = fail_over(lab)?;
 
     lab.wait_for_reason(&story.old, logged_before, EXPRESSIONS)?;

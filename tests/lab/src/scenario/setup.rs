@@ -168,6 +168,7 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
 
     // The client's line in pg_hba.conf has come with the copy.
     three.expect("srv1", "pgbaton switchover --to srv3 --yes", &[0])?;
+    three.declare_final_cluster();
     three.finish(client)
 }
 
@@ -298,5 +299,6 @@ pub(super) fn create_with_crmsh(lab: &Lab) -> Verdict {
     lose_for_good(lab, "srv2")?;
     says(lab, "srv1", "pgbaton node remove srv2 --yes", 0, &[])?;
     assert_nothing_is_left(&only(lab, &["srv1", "srv3"]), "srv2")?;
+    only(lab, &["srv1", "srv3"]).declare_final_cluster();
     lab.finish(client)
 }

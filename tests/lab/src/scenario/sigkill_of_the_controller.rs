@@ -34,6 +34,7 @@ fn runs_through(lab: &Lab, standby: &str) -> Result<bool> {
     let before = lab.boots();
     let logged_before = lab.syslog(standby)?.len();
 
+    lab.expect_fencing(standby);
     lab.run(standby, &["pkill", "-KILL", "-f", "/pacemaker-controld"])?;
 
     wait::until_true(&format!("a probe on {standby}"), PROBE_LIMIT, || {

@@ -58,7 +58,8 @@ pub(super) fn units_and_a_clean_reboot(lab: &Lab) -> Verdict {
     lab.expect(&new, LISTENER, &[0])?;
     wait::until_true("the listener", LIMIT, || assert_serves_as_primary(lab, &old, &new).map(|()| true))?;
     lab.expect(&old, "systemctl stop pacemaker corosync && systemctl restart pgbaton-metrics.service", &[0])?;
-    lab.expect(&old, "grep '^pgbaton_up.* 1$' /var/lib/prometheus/node-exporter/pgbaton.prom", &[1]).map(drop)
+    lab.expect(&old, "grep '^pgbaton_up.* 1$' /var/lib/prometheus/node-exporter/pgbaton.prom", &[1])?;
+    lab.start_services(&old)
 }
 
 /// The kernel's settings are read-only, and the image's other servers do not run.

@@ -54,6 +54,9 @@ pub(super) fn wal_volume_full_where_most_wal_is(lab: &Lab) -> Verdict {
 
 fn fill_until_panic(lab: &Lab, node: &str) -> Verdict {
     let before = panics(lab, node)?;
+    for operation in ["monitor", "demote", "start"] {
+        lab.expect_failure(operation, node);
+    }
     lab.fill_wal_volume(node)?;
     wait::until_true("panic of the server", PANIC_LIMIT, || {
         // A server that has panicked cannot be asked any more.
@@ -63,7 +66,7 @@ fn fill_until_panic(lab: &Lab, node: &str) -> Verdict {
 }
 
 fn recover(lab: &Lab, client: Client) -> Verdict {
-    lab.wait_for_full_strength_with_a_hand()?;
+    lab.wait_for_full_strength()?;
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()
 }

@@ -104,6 +104,6 @@ pub(super) fn log(text: &str) {
 
 /// The power switch's own log.
 pub(super) fn log_file() -> Result<File> {
-    let path = paths::run().join("power-switch.log");
+    let path = paths::power_log();
     File::options().create(true).append(true).open(&path).doing(|| format!("open {}", path.display()))
 }

@@ -62,6 +62,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
     says(four, "srv1", "pgbaton node remove srv4 --yes", 0, &[])?;
     three.wait_until_all_in_sync(Rule::Any(1))?;
     four.assert_nobody_fenced(&boots)?;
+    three.declare_final_cluster();
     sbd::cut_off_the_primary(three, Comeback::AtOnce)
 }
 
@@ -107,6 +108,7 @@ pub(crate) fn with_a_quorum_device(all: &Lab) -> Verdict {
     says(all, "srv1", &format!("{create} srv2"), 64, &["srv2 is a node"])?;
     type_in(all, commands, "")?;
     all.flush_disks();
+    two.declare_final_cluster();
     begin_to_serve(two)?;
     sbd::lose_the_quorum_device(two, "witness")?;
     let old = two.primary()?;
@@ -122,6 +124,7 @@ pub(crate) fn with_a_disk_and_a_quorum_device(all: &Lab) -> Verdict {
     says(all, "srv1", &hasty, 107, &["give --watchdog-timeout 35"])?;
     type_in(all, &commands.replace("--sbd watchdog", &format!("--sbd {disk} --watchdog-timeout 36")), "")?;
     all.flush_disks();
+    two.declare_final_cluster();
     begin_to_serve(two)?;
     says(two, "srv2", &format!("sbd -d {disk} dump"), 0, &["(watchdog) : 36", "(msgwait) : 72"])?;
     says(two, "srv1", "journalctl -u sbd | grep distrusted", 1, &[])?;
@@ -173,6 +176,7 @@ pub(crate) fn with_crmsh(all: &Lab) -> Verdict {
     everywhere(&only(all, &["srv3"]), "apt-get install -y sbd")?;
     says(all, "srv1", &format!("pgbaton node add srv3 {FENCE}"), 0, &[])?;
     says(all, "srv3", "cibadmin -Q -o fencing-topology; corosync-qdevice-tool -s", 0, &["sbd_srv3", "Connected"])?;
+    three.declare_final_cluster();
     assert_is_well(three)?;
     three.wait_until_all_in_sync(Rule::Any(1))?;
     fall_back_on_sbd(three)

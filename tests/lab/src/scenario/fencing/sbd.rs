@@ -51,6 +51,7 @@ pub(crate) fn two_of_three_lost(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     lab.set_property("no-quorum-policy", "demote")?;
     let ([primary, first, second], client) = (lab.cast()?, busy_client(lab)?);
+    lab.expect_fencing(&primary);
     let before = resets(&primary)?;
     [&first, &second].iter().try_for_each(|node| lab.power_off(node))?;
     wait::until_true("the reset of the third node", LIMIT, || Ok(resets(&primary)? > before))?;
@@ -71,6 +72,7 @@ pub(super) fn cut_off_or_fence_the_other(lab: &Lab) -> Verdict {
     let ([primary, standby], client) = (lab.cast()?, busy_client(lab)?);
     let count = || Ok::<_, Error>(resets(&primary)? + resets(&standby)?);
     let before = count()?;
+    lab.expect_fencing(&standby);
     lab.cut(&primary)?;
     wait::until_true("a reset", LIMIT, || Ok(count()? > before))?;
     lab.heal(&primary)?;
@@ -84,6 +86,9 @@ pub(super) fn freeze_the_primary(lab: &Lab, comeback: Comeback) -> Verdict {
 
 pub(super) fn fail_to_stop_the_primary(lab: &Lab, comeback: Comeback) -> Verdict {
     lose_the_primary(lab, comeback, |old| {
+        lab.expect_failure("demote", old);
+        lab.expect_failure("stop", old);
+        lab.expect_fencing(old);
         lab.run(old, &["bash", "-ec", BREAK_STOP])?;
         lab.run(old, &["crm_attribute", "--lifetime=reboot", "--name=standby", "--update=on"]).map(drop)
     })
@@ -124,6 +129,10 @@ pub(super) fn assert_corosync_has_waited(lab: &Lab, node: &str) -> Verdict {
 /// A whole cluster goes on without the disk, and `status` tells that it cannot fence. `watchdog` is in seconds.
 pub(super) fn lose_the_disk(lab: &Lab, disk: &str, watchdog: u64) -> Verdict {
     let (primary, boots, client) = (lab.primary()?, lab.boots(), busy_client(lab)?);
+    for device in lab.nodes().iter().map(|node| format!("sbd_{node}")) {
+        lab.expect_failures_of(&device, "monitor");
+        lab.expect_failures_of(&device, "start");
+    }
     without_disk(disk, || {
         let time = WATCH + Duration::from_secs(watchdog);
         lab.watch("the same primary", time, |state| state.promoted == [primary.clone()])?;
@@ -164,7 +173,7 @@ pub(super) fn end(lab: &Lab, client: Client) -> Verdict {
 
 /// How often its watchdog has fired, or its `sbd` has asked for a reboot.
 pub(super) fn resets(node: &str) -> Result<usize> {
-    let path = paths::run().join("power-switch.log");
+    let path = paths::power_log();
     let log = fs::read_to_string(&path).doing(|| format!("read {}", path.display()))?;
     Ok(log.lines().filter(|line| line.contains(" sbd-") && line.contains(&format!(" {node}: "))).count())
 }

@@ -257,6 +257,7 @@ fn promote_by_hand(lab: &Lab, old: &str, standbys: [&String; 2], by_hand: &str) 
     await_disqualification(lab, &standbys)?;
     lose_for_good(lab, old)?;
     await_plan(lab, standbys[1], "", &["it lacks what was written after"])?;
+    lab.expect_failure("monitor", by_hand);
     lab.sql(by_hand, "select pg_promote()")?;
     let own = lab.insert_rows(by_hand, ROWS)?;
     receive_again(lab, standbys)?;
@@ -271,7 +272,8 @@ pub(crate) fn of_a_promotion_by_hand(lab: &Lab) -> Verdict {
     expect_loss(accept(lab, client, (other, ""), &["it lacks what was written after"])?)?;
     demand(lab.numbers_on(other, own)?.is_empty(), "the rows that were written by hand are there")?;
     lab.wait_for_failure("start", by_hand)?;
-    assert_says(&lab.expect(other, "pgbaton status", &[1])?, &[&format!("pgbaton reinit {by_hand}")])
+    assert_says(&lab.expect(other, "pgbaton status", &[1])?, &[&format!("pgbaton reinit {by_hand}")])?;
+    lab.expect(other, &format!("pgbaton reinit {by_hand} --yes"), &[0]).map(drop)
 }
 
 /// The rows written since then are to stay.
@@ -305,6 +307,7 @@ pub(crate) fn of_wal_that_cannot_be_read(lab: &Lab) -> Verdict {
     lab.sql(old, next)?;
     client.wait_for_rows(ROWS)?;
     lab.run(damaged, &["rm", &format!("{}/pg_wal/{segment}", lab.plan.pgdata().display())])?;
+    lab.declare_wreck("a standby lacks a segment that only the lost primary had");
     lose_for_good(lab, old)?;
     expect_loss(accept(lab, client, (behind, ""), &["cannot report where it ends"])?)?;
     let has_no_ban = "! cibadmin --query --scope constraints | grep for-loss";

@@ -58,6 +58,7 @@ fn diverged(lab: &Lab, bring_back: impl Fn(&str) -> Result<()>) -> Verdict {
     lab.wait_for_full_strength()?;
     let client = lab.writing_client()?;
     let (old, new) = lab.replace_primary(&client)?;
+    lab.expect_failure("start", &old);
     bring_back(&old)?;
     client.stop()?;
     mend(lab, &new, &[&format!("{old} cannot follow {new}")])
@@ -95,6 +96,8 @@ pub(crate) fn disk_full(lab: &Lab) -> Verdict {
     lab.give_wal_a_small_volume(&full)?;
     lab.wait_for_full_strength()?;
     lab.keep_much_wal()?;
+    lab.expect_failure("monitor", &full);
+    lab.expect_failure("start", &full);
     lab.fill_wal_volume(&full)?;
     let logged = lab.server_log(&full)?.len();
     wait::until_true("a lack of space", LIMIT, || {

@@ -31,6 +31,7 @@ pub(crate) fn in_status(lab: &Lab) -> Verdict {
         wait::until_true("the cause in the status", LIMIT, is_shown)
     };
     lab.configure(&victim, "work_mem = 4 MB")?;
+    lab.expect_failure("start", &victim);
     lab.signal_server(&victim, "KILL")?;
     shows(&[&format!("start failed on {victim}"), "syntax error in file", "line 1, near token \"MB\""])?;
     lab.run(&victim, &["truncate", "--size=0", "/etc/postgresql/scenario.conf"])?;

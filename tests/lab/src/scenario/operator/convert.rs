@@ -18,6 +18,7 @@ pub(crate) fn convert(before: &Lab) -> Verdict {
 
     lab.expect(&node, "sed 's/^    adopt$/kill -9 $$/' /root/convert.sh | sh -s switch >&2", &[137])?;
     assert_says(&lab.expect(&node, "pgbaton status", &[1])?, &["before you end that", "next: man"])?;
+    lab.expect_failure("probe", &node);
     lab.expect(&node, "mv /usr/lib/ocf/resource.d/pgbaton /root/", &[0])?;
     let refusal = lab.expect(&primary, "sh /root/convert.sh switch >&2", &[1])?;
     assert_says(&refusal, &[&format!("No instance is found on {node}"), "Stopped in maintenance mode"])?;
@@ -65,5 +66,6 @@ fn of_pgbaton(lab: &Lab) -> Result<Lab> {
     let mut lab = lab.clone();
     "ocf:pgbaton:postgresql".clone_into(&mut lab.plan.agent);
     lab.plan.save()?;
+    lab.declare_final_cluster();
     Ok(lab)
 }

@@ -87,6 +87,8 @@ pub(crate) fn doctor_cures_the_cluster(lab: &Lab) -> Verdict {
 pub(crate) fn doctor_cures_postgresql(lab: &Lab) -> Verdict {
     let (node, standby) = (&lab.primary()?, &lab.a_standby()?);
     access(lab, node, standby)?;
+    // The servers are restarted with settings that the lab takes back.
+    lab.expect_finding("pending-restart");
     settings(lab, node)?;
     let node = &lab.wait_for_primary()?;
     archive_and_slot(lab, node)
@@ -143,6 +145,7 @@ fn pacemaker(lab: &Lab, node: &str, standby: &str) -> Verdict {
          crm_resource --fail --resource pgsql-vip --node {node}
          crm_attribute --node {standby} --name maintenance --update on"
     );
+    lab.expect_failures_of("pgsql-vip", "asyncmon");
     slip(lab, node, &script)?;
     lab.wait_until_idle()?;
     let configuration = || lab.run(node, &["cibadmin", "--query", "--scope", "configuration"]);
@@ -178,6 +181,7 @@ fn fence_device(lab: &Lab, node: &str, standby: &str) -> Verdict {
          crm_resource --fail --resource fence_{node} --node $(crm_resource --locate --quiet --resource fence_{node})
          crm_attribute --node {standby} --name pgbaton-pgsql-sync --update nonsense"
     );
+    lab.expect_failures_of(&format!("fence_{node}"), "asyncmon");
     slip(lab, node, &script)?;
     lab.wait_for_findings(node, &[&format!("no enabled device fences {standby}"), "warn record ignoring"])?;
     slip(

@@ -151,6 +151,7 @@ pub(crate) fn at_two_sites(lab: &Lab) -> Verdict {
 
 pub(crate) fn on_bare_machines(lab: &Lab) -> Verdict {
     install_packages(lab, "postgresql pacemaker pcs")?;
+    crate::scenario::setup::only(lab, &["srv1", "srv2"]).declare_final_cluster();
     take_rows(lab, Stage::Bare, &|row| {
         if row.line == CREATE {
             return while_a_device_is_checked(lab, row.node);
@@ -187,6 +188,11 @@ fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdi
         note_undone(lab, row)?;
         let mut count = 0;
         loop {
+            if row.line.contains("drill") {
+                // By the interrupted run, and by its repetition.
+                lab.expect_fencing("srv3");
+                lab.expect_fencing("srv3");
+            }
             let (was_interrupted, code) = interrupt(lab, row, SIGNALS[count % 2])?;
             count += usize::from(was_interrupted);
             match row.undo {

@@ -33,6 +33,7 @@ pub(crate) fn discard_without_room(lab: &Lab) -> Verdict {
         lab.sql(primary, &format!("create database {copy} template postgres strategy file_copy"))?;
     }
     lab.wait_until_all_caught_up()?;
+    lab.expect_finding("low-space");
     lab.expect(full, &format!("cd {}/.. && {LEAVE_LITTLE_ROOM}", lab.plan.pgdata().display()), &[0])?;
 
     let told = lab.expect(primary, &format!("pgbaton reinit {full} --yes"), &[FAILED])?;

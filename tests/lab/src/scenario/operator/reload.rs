@@ -188,6 +188,7 @@ pub(crate) fn fails_on_a_standby(lab: &Lab) -> Verdict {
     // Its last operation may be a demotion.
     lab.restart_instance(&standby)?;
     lab.wait_for_full_strength()?;
+    lab.expect_failure("reload-agent", &standby);
     restarts(lab, &[&standby], &|| before_reloads(lab, &standby, "exit 1", &|| lab.set_parameter("keep_aside", "4")))?;
     maintenance_by(lab, &primary, CLUSTER)
 }
@@ -258,6 +259,7 @@ pub(crate) fn after_probes(lab: &Lab) -> Verdict {
         types(&format!("pgbaton restart {primary} {standby} --in-place --yes"))
     })?;
 
+    lab.expect_failure("asyncmon", &standby);
     types(&format!("crm_resource --fail -r pgsql -N {standby} && sleep 3 && crm_resource --wait"))?;
     lab.wait_for_full_strength()?;
     restarts(lab, &[&standby], &|| {

@@ -73,6 +73,9 @@ pub(crate) fn is_taken_back(lab: &Lab) -> Verdict {
     let client = lab.writing_client()?;
     let sabotage = format!("grep -q asked; pkill -KILL postgres; crm_standby --node {target} --update on");
     let line = format!("pgbaton switchover --to {target} --yes | {{ {sabotage}; }}; exit $PIPESTATUS");
+    // Whichever action comes next finds the server dead.
+    lab.expect_failure("monitor", &target);
+    lab.expect_failure("promote", &target);
     let told = lab.expect(&target, &line, &[1])?;
     assert_says(&told, &[&format!("taken back: {} is the primary, because", lab.primary()?)])?;
     lab.expect(&target, HAS_CONSTRAINT, &[1])?;

@@ -100,6 +100,7 @@ pub(crate) fn refuse_mistakes(lab: &Lab) -> Verdict {
 
     without_ticket_constraint(&active, || active.assert_refuses("release", &["no ticket constraint"]))?;
     // Pacemaker now tries to promote a second primary.
+    standby.expect_failures_of("pgsql", "promote");
     let mark = standby.mark_logs()?;
     without_ticket_constraint(&standby, || standby.wait_until_logged(&mark, "no ticket constraint").map(drop))?;
     standby.clean_up_failures()?;

@@ -46,6 +46,8 @@ pub(crate) fn moves_in(lab: &Lab) -> Verdict {
     let token = token_of(&lab.run(second, &[&format!("{bindir}/pg_controldata"), &pgdata])?)?;
     new.order(&format!("activate --token {token} --other-site-is-lost"))?;
 
+    new.declare_final_cluster();
+    new.expect_finding("other-site-silent");
     new.wait_for_full_strength()?;
     new.switch_over_to(&new.a_standby()?)?;
     let report = writers.judge(&new, None)?;

@@ -10,6 +10,7 @@ use crate::scenario::Verdict;
 pub(crate) fn ticket_granted_by_mistake(lab: &Lab) -> Verdict {
     let (active, standby) = Site::by_role(lab)?;
     let (kept, mut writers) = (kept_anywhere(lab)?, lab.writers_at_both_sites()?);
+    standby.expect_failures_of("pgsql", "promote");
     let mark = standby.mark_logs()?;
     standby.run_somewhere(&["crm_ticket", "--ticket", TICKET, "--grant", "--force"])?;
     standby.wait_until_logged(&mark, "this site has revoked its ticket")?;
@@ -34,6 +35,7 @@ pub(crate) fn return_with_the_ticket(lab: &Lab) -> Verdict {
     old.join()?;
     old.wait_for_status(&["the other site takes writes"])?;
     demand(old.has_ticket()?, "the old site should still have its ticket")?;
+    old.expect_failures_of("pgsql", "promote");
     set_role("Started")?;
     eventually("the end of its ticket", || demand(!old.has_ticket()?, "it is granted"))?;
     eventually("the candidate's recovery", || old.assert_runs_standbys())?;

@@ -187,6 +187,7 @@ fn assert_carried_over(lab: &Lab, checksums: &str) -> Verdict {
 
 fn push_old_cib(lab: &Lab) -> Verdict {
     lab.sql("srv1", "create table after_the_upgrade as select 1 as n")?;
+    lab.expect_failures_of("pgsql", "start");
     lab.expect("srv2", "cibadmin --replace --scope configuration --xml-file /root/old.xml", &[0])?;
     wait::until_true("the refusal of the old paths", LIMIT, || {
         says(lab, "srv2", "pgbaton status", 1, &["run pgbaton upgrade --to 17"]).map(|()| true)
@@ -388,6 +389,7 @@ pub(crate) fn without_room(lab: &Lab) -> Verdict {
     says(lab, &primary, "pgbaton upgrade --to 17 --yes", 107, &[&format!("{primary} refuses"), NO_ROOM])?;
     lab.expect(&primary, "rm /var/lib/postgresql/15/filling", &[0])?;
 
+    lab.expect_finding("low-space");
     lab.expect(&full, LEAVE_LITTLE_ROOM, &[0])?;
     let mark = lab.mark_logs()?;
     says(lab, &primary, "pgbaton upgrade --to 17 --no-link --wait 40 --yes", 124, &[NO_ROOM, "the upgrade is done"])?;

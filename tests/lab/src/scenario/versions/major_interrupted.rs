@@ -54,6 +54,7 @@ pub(super) fn strike(lab: &Lab, node: &str, moment: &str, blow: &str) -> Result<
         let boots = lab.boots();
         let output = lab.try_run(node, &["bash", "-c", STRIKE, moment, blow], LIMIT);
         if lab.boots().get(node) != boots.get(node) {
+            lab.expect_fencing(node);
             return Ok(Seen::Yes((0, String::new())));
         }
         let output = output?;

@@ -1,0 +1,180 @@
+//! Failed actions and fencing, read from the logs. Pacemaker's own list forgets a failure after `failure-timeout`, at a
+//! cleanup, and when its node boots.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use super::lab::Lab;
+use crate::cluster::state::RESOURCE;
+use crate::error::{Doing, Result, unexpected};
+use crate::paths;
+
+const PACEMAKERS_LOG: &str = "pacemaker/pacemaker.log";
+/// The exit codes of OCF agents.
+const SUCCESS: u8 = 0;
+const NOT_RUNNING: u8 = 7;
+const PROMOTED: u8 = 8;
+const DEGRADED: u8 = 190;
+const DEGRADED_PROMOTED: u8 = 191;
+
+/// What a scenario's faults explain.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Expected {
+    /// How long each log was when the scenario began.
+    start: BTreeMap<PathBuf, u64>,
+    /// Each with its resource, operation and node.
+    failures: Vec<[String; 3]>,
+    /// How often each node may be fenced.
+    fencings: BTreeMap<String, usize>,
+}
+
+/// An action that has ended.
+#[derive(Debug, PartialEq, Eq)]
+struct Action<'a> {
+    resource: &'a str,
+    operation: &'a str,
+    node: &'a str,
+    has_failed: bool,
+}
+
+impl Lab {
+    /// What the logs have so far belongs to earlier scenarios.
+    pub(crate) fn skip_earlier_incidents(&self) {
+        let of_nodes = self.nodes().into_iter().map(|node| paths::log(&node, PACEMAKERS_LOG));
+        for log in of_nodes.chain([paths::power_log()]) {
+            let length = fs::metadata(&log).map_or(0, |file| file.len());
+            self.notes().expected.start.insert(log, length);
+        }
+    }
+
+    /// The scenario makes that operation of the agent fail on that node.
+    pub(crate) fn expect_failure(&self, operation: &str, node: &str) {
+        self.notes().expected.failures.push([RESOURCE, operation, node].map(str::to_owned));
+    }
+
+    /// The same for any resource, where Pacemaker chooses the node.
+    pub(crate) fn expect_failures_of(&self, resource: &str, operation: &str) {
+        for node in self.nodes() {
+            self.notes().expected.failures.push([resource.to_owned(), operation.to_owned(), node]);
+        }
+    }
+
+    /// The scenario gives the cluster a reason to fence that node once more.
+    pub(crate) fn expect_fencing(&self, node: &str) {
+        *self.notes().expected.fencings.entry(node.to_owned()).or_default() += 1;
+    }
+
+    pub(super) fn was_struck(&self, node: &str) -> bool {
+        self.notes().expected.fencings.contains_key(node)
+    }
+
+    pub(super) fn assert_only_expected_failures(&self) -> Result<()> {
+        let expected = self.notes().expected.clone();
+        let mut others = Vec::new();
+        for node in self.nodes() {
+            for line in expected.gained(&paths::log(&node, PACEMAKERS_LOG))?.lines() {
+                let Some(Action { resource, operation, node, has_failed: true }) = action(line) else { continue };
+                if !expected.failures.iter().any(|failure| *failure == [resource, operation, node]) {
+                    others.push(line.to_owned());
+                }
+            }
+        }
+        if others.is_empty() {
+            return Ok(());
+        }
+        unexpected(format!("actions have failed unexpectedly:\n        {}", others.join("\n        ")))
+    }
+
+    pub(super) fn assert_only_expected_fencing(&self) -> Result<()> {
+        let expected = self.notes().expected.clone();
+        let log = expected.gained(&paths::power_log())?;
+        for node in self.nodes() {
+            let (seen, allowed) = (fencings(&log, &node), expected.fencings.get(&node).copied().unwrap_or(0));
+            if seen > allowed {
+                return unexpected(format!("{node} was fenced {seen} times, and the scenario explains {allowed}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// A version of Pacemaker that logs elsewhere, or in other words, would otherwise never seem to fail.
+    pub(super) fn assert_logs_are_understood(&self) -> Result<()> {
+        for node in self.nodes() {
+            if read_from(&paths::log(&node, PACEMAKERS_LOG), 0)?.lines().any(|line| result(line).is_some()) {
+                return Ok(());
+            }
+        }
+        unexpected(format!("no node's /var/log/{PACEMAKERS_LOG} has the result of an action in the known words"))
+    }
+}
+
+impl Expected {
+    fn gained(&self, log: &Path) -> Result<String> {
+        read_from(log, self.start.get(log).copied().unwrap_or(0))
+    }
+}
+
+/// A machine that has never run Pacemaker has no such log.
+fn read_from(log: &Path, offset: u64) -> Result<String> {
+    let mut file = match File::open(log) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(String::new()),
+        opened => opened.doing(|| format!("open {}", log.display()))?,
+    };
+    let mut bytes = Vec::new();
+    file.seek(SeekFrom::Start(offset)).doing(|| format!("seek in {}", log.display()))?;
+    file.read_to_end(&mut bytes).doing(|| format!("read {}", log.display()))?;
+    // The last line may be half written.
+    bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn action(line: &str) -> Option<Action<'_>> {
+    result(line).or_else(|| wrong_role(line))
+}
+
+/// What the controller of the action's own node logs. A timeout has no exit code.
+fn result(line: &str) -> Option<Action<'_>> {
+    let (operation, rest) = line.split_once(": Result of ")?.1.split_once(" operation for ")?;
+    let (resource, rest) = rest.split_once(" on ")?;
+    let (node, outcome) = rest.split_once(": ")?;
+    let good: &[u8] = match operation {
+        "probe" => &[SUCCESS, NOT_RUNNING, PROMOTED, DEGRADED, DEGRADED_PROMOTED],
+        "monitor" => &[SUCCESS, PROMOTED, DEGRADED, DEGRADED_PROMOTED],
+        _ => &[SUCCESS],
+    };
+    let is_good = outcome.starts_with("Cancelled") || code(outcome, " rc=").is_some_and(|code| good.contains(&code));
+    Some(Action { resource, operation, node, has_failed: !is_good })
+}
+
+/// Only the DC knows which role a recurring monitor should have found.
+fn wrong_role(line: &str) -> Option<Action<'_>> {
+    let (before, outcome) = line.split_once("): expected '")?;
+    let (key, node) = before.rsplit_once('(')?.1.split_once(" on ")?;
+    let (resource, interval) = key.rsplit_once("_monitor_")?;
+    let codes = (code(outcome, " target-rc=")?, code(outcome, " rc=")?);
+    let has_failed = interval != "0" && matches!(codes, (SUCCESS, PROMOTED) | (PROMOTED, SUCCESS));
+    Some(Action { resource, operation: "monitor", node, has_failed })
+}
+
+fn code(text: &str, label: &str) -> Option<u8> {
+    text.rsplit_once(label)?.1.split_whitespace().next()?.parse().ok()
+}
+
+/// How many of the node's boots a fence device or its watchdog has ended, by the power switch's log.
+fn fencings(log: &str, node: &str) -> usize {
+    let (mut count, mut is_fenced_and_off) = (0, false);
+    for line in log.lines() {
+        let Some((before, answer)) = line.split_once(&format!(" {node}: ")) else { continue };
+        match before.rsplit(' ').next().unwrap_or_default() {
+            "on" | "on-without-services" | "fence-on" => is_fenced_and_off = false,
+            "fence-reboot" | "fence-off" | "sbd-reboot" | "sbd-power-off" | "sbd-watchdog" => {
+                count += usize::from(!is_fenced_and_off);
+                is_fenced_and_off = answer.ends_with("off");
+            }
+            _ => {}
+        }
+    }
+    count
+}
