@@ -9,7 +9,7 @@
 ##   man              only the manual pages, from docs/*.md (installs pandoc)
 ##   lint             rustfmt, clippy and rustdoc; also cargo-deny and the oldest Rust, if installed
 ##
-## Testing (root, Debian; see tests/README.md)
+## Testing (root; Debian, or Ubuntu with LAB_MIRROR=URL; see tests/README.md)
 ##   test             real servers, and a real cluster for the README's promises; half an hour
 ##   test-long        all tests and scenarios, upgrades and random faults; hours (needs micromamba)
 ##   test-agent       only the tests that need no cluster; tests/agent.mk has the options
@@ -123,7 +123,8 @@ release-deps: has-cargo lab-deps
 # Programs that the lab needs on the machine itself. None of them brings a service.
 APT_INSTALL = apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
 lab-deps: lab-check
-	@(command -v mmdebstrap && command -v ip && command -v dh && command -v mkfs.ext4 && command -v xfs_io && command -v vde_switch && command -v wirefilter && apt-get indextargets | grep '^Origin: Debian') >/dev/null || \
+	@(command -v mmdebstrap && command -v ip && command -v dh && command -v mkfs.ext4 && command -v xfs_io && command -v vde_switch && command -v wirefilter && \
+		$(if $(LAB_MIRROR),test -e /usr/share/keyrings/debian-archive-keyring.gpg,apt-get indextargets | grep '^Origin: Debian')) >/dev/null || \
 		{ $(APT_INSTALL) mmdebstrap iproute2 e2fsprogs xfsprogs vde-switch vde-wirefilter debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
@@ -282,7 +283,9 @@ has-cargo:
 
 lab-check:
 	@test "$$(id -u)" = 0 || { echo "make: the lab makes namespaces and mounts: run it as root" >&2; exit 1; }
-	@command -v apt-get >/dev/null || { echo "make: apt-get is missing: the lab needs Debian" >&2; exit 1; }
+	@command -v apt-get >/dev/null || { echo "make: apt-get is missing: the lab needs Debian or Ubuntu" >&2; exit 1; }
+	@test -n "$$LAB_MIRROR" || grep -qx ID=debian /etc/os-release || apt-get indextargets | grep -q '^Origin: Debian' || \
+		{ echo "make: apt has no archive of Debian for the lab's nodes: set LAB_MIRROR to the URL of a Debian mirror" >&2; exit 1; }
 	@grep -qw overlay /proc/filesystems || modprobe overlay 2>/dev/null || { echo "make: this kernel has no overlayfs (modprobe overlay failed)" >&2; exit 1; }
 	@grep -qw cgroup2 /proc/mounts || { echo "make: no cgroup2 file system is mounted: mount one with 'mount -t cgroup2 none DIR'" >&2; exit 1; }
 

@@ -70,6 +70,8 @@ const FENCE_SBD: &str = "--customize-hook=cd \"$1/tmp\" && export APT_CONFIG=$MM
      { apt-get download fence-agents-sbd fence-agents-common || apt-get download fence-agents; } && \
      for deb in fence-agents*.deb; do dpkg-deb --extract $deb agents; done && \
      cp -r agents/usr/share/fence ../usr/share/ && cp agents/usr/sbin/fence_sbd ../usr/sbin/";
+/// Another distribution's apt does not trust these keys by itself.
+const KEYRING: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 const STAMP: &str = ".lab-image";
 const QUERY_LIMIT: Duration = Duration::from_secs(30);
 const REMOVE_LIMIT: Duration = Duration::from_secs(120);
@@ -130,9 +132,28 @@ fn build(suite: &str, image: &Path) -> Result<()> {
     }
 }
 
-/// Where this machine's own apt fetches Debian from, its third-party archives left out.
+/// apt's sources for that suite: the mirror that LAB_MIRROR names, or else this machine's own.
 pub(crate) fn sources(suite: &str) -> Result<String> {
-    let own = plan::own_suite().unwrap_or_else(|_| suite.to_owned());
+    match std::env::var("LAB_MIRROR") {
+        Ok(mirror) if !mirror.is_empty() => sources_at(&mirror, suite),
+        _ => own_sources(suite),
+    }
+}
+
+fn sources_at(mirror: &str, suite: &str) -> Result<String> {
+    if !mirror.contains("://") || mirror.contains(char::is_whitespace) {
+        return unexpected(format!("LAB_MIRROR is '{mirror}'; give the URL of a Debian mirror, above its dists/"));
+    }
+    if suite == UNSTABLE {
+        let line = |suite| format!("deb [signed-by={KEYRING} check-valid-until=no] {mirror} {suite} main\n");
+        return Ok(line(suite) + &line("experimental"));
+    }
+    Ok(format!("deb [signed-by={KEYRING}] {mirror} {suite} main\n"))
+}
+
+/// Where this machine's own apt fetches Debian from, its third-party archives left out.
+fn own_sources(suite: &str) -> Result<String> {
+    let own = plan::own_suite()?.unwrap_or_else(|| suite.to_owned());
     let format = "$(ORIGIN) $(REPO_URI) $(RELEASE) $(COMPONENT)";
     let mut ask = Command::new("apt-get");
     ask.args(["indextargets", "--format", format, "Created-By: Packages"]);
@@ -155,7 +176,7 @@ pub(crate) fn sources(suite: &str) -> Result<String> {
     match lines.is_empty() {
         false => Ok(lines.join("\n") + "\n"),
         true => Err(Error::Missing(
-            "apt knows no archive of Debian: check /etc/apt/sources.list and run `apt-get update`".to_owned(),
+            "apt knows no archive of Debian: run `apt-get update`, or set LAB_MIRROR to the URL of one".to_owned(),
         )),
     }
 }

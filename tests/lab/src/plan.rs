@@ -22,6 +22,8 @@ pub(crate) const BARE: &str = "bare";
 pub(crate) const PGBATON: &str = "ocf:pgbaton:postgresql";
 /// What `pgbaton create` and the examples set.
 const TOKEN: u64 = 1000;
+/// On another distribution. The nodes run programs that were built on the machine, so their glibc must not be older.
+const SUITE_ELSEWHERE: &str = "trixie";
 const FIRST_NODE: usize = 11;
 const WITNESS: usize = 50;
 const FIRST_MACHINE: usize = 150;
@@ -282,17 +284,17 @@ pub(crate) fn suite() -> Result<String> {
     if let Ok(suite) = std::env::var("LAB_SUITE") {
         return Ok(suite);
     }
-    own_suite()
+    Ok(own_suite()?.unwrap_or_else(|| SUITE_ELSEWHERE.to_owned()))
 }
 
-/// The release of Debian that this machine runs.
-pub(crate) fn own_suite() -> Result<String> {
+/// The release of Debian that this machine runs, if it runs one.
+pub(crate) fn own_suite() -> Result<Option<String>> {
     let release = fs::read_to_string("/etc/os-release").doing(|| "read /etc/os-release".to_owned())?;
-    release
-        .lines()
-        .find_map(|line| line.strip_prefix("VERSION_CODENAME="))
-        .map(|name| name.trim_matches('"').to_owned())
-        .ok_or_else(|| Error::Missing("/etc/os-release has no VERSION_CODENAME: set LAB_SUITE=bookworm".to_owned()))
+    let value = |name| release.lines().find_map(|line| line.strip_prefix(name)).map(|it| it.trim_matches('"'));
+    if value("ID=") != Some("debian") {
+        return Ok(None);
+    }
+    Ok(value("VERSION_CODENAME=").map(str::to_owned))
 }
 
 fn node(name: &str, id: usize, host: usize, duty: Duty) -> Node {
