@@ -10,11 +10,12 @@
 ##   lint             rustfmt, clippy and rustdoc; also cargo-deny and the oldest Rust, if installed
 ##
 ## Testing (root; Debian, or Ubuntu with LAB_MIRROR=URL; see tests/README.md)
-##   test             real servers, and a real cluster for the README's promises; half an hour
+##   test             real servers, and a real cluster for the README's promises
 ##   test-long        all tests and scenarios, upgrades and random faults; hours (needs micromamba)
 ##   test-agent       only the tests that need no cluster; tests/agent.mk has the options
 ##   test-properties  the property tests with a new seed, which is printed; SEED repeats one
-##   lab-scenarios    all scenarios; SCENARIOS="a b" picks some, SHORT=1 those of make test
+##   lab-scenarios    all scenarios; SCENARIOS="a b" picks some, SHORT=1 those of make test;
+##                    LABS=2 run at once, SHARDS=3/8 runs one share, RESUME=1 skips what has passed
 ##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 ##   lab-faults       20 random faults of a fixed seed
 ##   campaign         random faults: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
@@ -148,7 +149,7 @@ deb: build
 .PHONY: test test-long lint
 # The scenarios wait much of their time, so the other tests are compiled beside them.
 test: lab-ready
-	@$(MAKE) --no-print-directory --jobs=2 lab-scenarios test-build SHORT=1
+	@$(MAKE) --no-print-directory --keep-going --jobs $(SHARD_TARGETS) test-build SHORT=1
 	@$(MAKE) --no-print-directory test-agent SHORT=1
 
 test-long: lab-ready
@@ -193,8 +194,10 @@ man:
 lab: lab-ready
 	$(LAB) up --install $(DEB) $(LAB_OPTIONS)
 
+# Also the labs of an interrupted lab-scenarios.
 lab-down: lab-build
 	$(LAB) down
+	@for data in $(wildcard $(TARGET)/lab/data-shard-*); do LAB_NAME=$${data##*/data-} $(LAB) down || exit 1; done
 
 # Nothing stays up afterwards, whatever the end was.
 demo demo-sites: BUILD = demo
@@ -265,12 +268,20 @@ lab-upgrades:
 	@for release in $(RELEASES); do \
 		$(MAKE) --no-print-directory lab-scenarios RELEASED=$$release SCENARIOS="upgrade_and_downgrade sync_upgrade" || exit 1; done
 
-# SCENARIOS="cold_start ..." runs these only; `$(LAB) scenario --list` names them.
+# SCENARIOS="cold_start ..." runs these only, and EXCEPT leaves some out; `$(LAB) scenario --list` names them.
+# Each of the SHARDS gets a lab, and all run at once: a scenario waits much of its time.
+LABS ?= 2
+SHARDS ?= $(addsuffix /$(LABS),$(shell seq $(LABS)))
 lab-scenarios: lab-ready
 	$(if $(UPGRADES),@$(MAKE) --no-print-directory lab-released)
-	@status=0; \
+	@$(MAKE) --no-print-directory --keep-going --jobs $(SHARD_TARGETS)
+
+SHARD_TARGETS = $(addprefix lab-shard-,$(subst /,-of-,$(SHARDS)))
+lab-shard-%:
+	@status=0; export LAB_NAME=$${LAB_NAME:-shard}-$*; \
 		$(LAB) scenario --install $(DEB) $(if $(UPGRADES),--released $(RELEASED_TREE)/*.deb) $(if $(SHORT),--short) \
-		$(LAB_OPTIONS) $(SCENARIOS) || status=$$?; $(LAB) down; exit $$status
+		--shard $(subst -of-,/,$*) $(if $(RESUME),--resume) $(EXCEPT:%=--except %) $(LAB_OPTIONS) $(SCENARIOS) \
+		|| status=$$?; $(LAB) down; exit $$status
 
 # A short campaign of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12
 .PHONY: lab-faults

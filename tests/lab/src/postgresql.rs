@@ -15,7 +15,9 @@ use crate::{image, paths, run};
 /// Where Debian has each major version, below a root.
 const VERSIONS: &str = "usr/lib/postgresql";
 const LIMIT: Duration = Duration::from_secs(300);
-/// In the place of a version: Debian 12's packages with those of Debian 13 beside them.
+/// In the place of a version: the servers of Debian 12 and Debian 13, side by side.
+pub(crate) const TWO_SERVERS: &str = "15+17-servers";
+/// The same with PostGIS and PostgreSQL's regression tests.
 pub(crate) const TWO_RELEASES: &str = "15+17";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,8 +34,8 @@ impl Postgresql {
         let installed = paths::image(suite).join(VERSIONS);
         let named = version.map(str::to_owned).or_else(|| std::env::var("LAB_PG").ok()).filter(|it| !it.is_empty());
         let Some(version) = named else { return Ok(Self { major: oldest(&installed)?, layer: None }) };
-        if version == TWO_RELEASES {
-            return Ok(Self { major: 15, layer: Some(two_releases(suite)?) });
+        if version == TWO_RELEASES || version == TWO_SERVERS {
+            return Ok(Self { major: 15, layer: Some(two_releases(suite, &version)?) });
         }
         let major = version.split('.').next().and_then(|major| major.parse().ok());
         let major =
@@ -84,11 +86,16 @@ fn layer(version: &str, major: u32) -> Result<PathBuf> {
     Ok(layer)
 }
 
-fn two_releases(suite: &str) -> Result<PathBuf> {
-    let [layer, unfinished] = ["", ".new"].map(|end| paths::lab().join(format!("postgresql-{TWO_RELEASES}{end}")));
-    if suite != "bookworm" {
-        return Err(Error::Missing(format!("Debian's PostgreSQL 15 and 17 need the suite bookworm, not {suite}")));
-    }
+fn two_releases(suite: &str, version: &str) -> Result<PathBuf> {
+    let [layer, unfinished] = ["", ".new"].map(|end| paths::lab().join(format!("postgresql-{version}-{suite}{end}")));
+    let (other_suite, contents) = match (suite, version) {
+        ("bookworm", TWO_RELEASES) => ("trixie", "all"),
+        ("bookworm", TWO_SERVERS) => ("trixie", "servers"),
+        ("trixie", TWO_SERVERS) => ("bookworm", "servers"),
+        _ => {
+            return Err(Error::Missing(format!("Debian's PostgreSQL {version} needs the suite bookworm, not {suite}")));
+        }
+    };
     let _lock = Lock::wait_for("postgresql")?;
     if layer.exists() {
         return Ok(layer);
@@ -96,7 +103,10 @@ fn two_releases(suite: &str) -> Result<PathBuf> {
     let _ = fs::remove_dir_all(&unfinished);
     let mut install = Command::new("unshare");
     install.arg("--mount").arg(paths::repository().join("tests/lab/definitions/two-releases.sh"));
-    run::check(install.arg(paths::image(suite)).arg(&unfinished).arg(image::sources("trixie")?), 6 * LIMIT)?;
+    run::check(
+        install.arg(paths::image(suite)).arg(&unfinished).arg(image::sources(other_suite)?).arg(contents),
+        6 * LIMIT,
+    )?;
     fs::rename(&unfinished, &layer).doing(|| format!("make {}", layer.display()))?;
     Ok(layer)
 }

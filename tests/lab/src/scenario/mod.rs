@@ -79,7 +79,7 @@ use crate::cluster::build::{PCS_EXAMPLE, Wish};
 use crate::error::Result;
 use crate::harness::{self, Lab};
 use crate::node::power_cut::Disks;
-use crate::postgresql::TWO_RELEASES;
+use crate::postgresql::{TWO_RELEASES, TWO_SERVERS};
 
 pub(crate) use runner::{Choice, list, run};
 
@@ -189,7 +189,8 @@ const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last seven share one cluster.
+/// What `--short` runs, in this order: the promises of the README. All but the last eight share one cluster.
+/// Two labs take them in turns, so that one of them gets both scenarios of two sites.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_what_create_makes",
@@ -219,9 +220,10 @@ const SHORT: &[&str] = &[
     "sync_saved_configuration_pushed",
     "restore_everything",
     "doctor_accepts_the_example",
-    "sbd_primary_cut_off",
     "sites_swap",
+    "sbd_primary_cut_off",
     "sites_disaster",
+    "major_upgrade_by_command",
     "readme_from_bare_machines",
     "moving_in_of_plain_servers",
 ];
@@ -680,6 +682,7 @@ pub(crate) const ALL: &[Scenario] = &[
         ..spoiling("major_upgrade_of_pgdg", versions::major::in_pgdgs_layout, Version::Exactly(versions::major::MIDDLE))
     },
     Scenario { bare: true, ..before_upgrade("major_upgrade_on_suse", versions::major::in_suses_layout) },
+    spoiling("major_upgrade_by_command", versions::major::by_command, Version::Exactly(TWO_SERVERS)),
     before_upgrade("major_upgrade_refused", versions::major::refused),
     spoiling(
         "major_upgrade_of_debians_packages",

@@ -93,6 +93,24 @@ pub(super) fn typed(version: &str) -> Result<[String; 4]> {
     Ok(all.map(|commands| commands.replace("17", version).replace("\npgbaton upgrade", "\npgbaton upgrade --yes")))
 }
 
+/// The page's first example, between Debian's own servers, with `sync=on` and under a writing client.
+pub(crate) fn by_command(lab: &Lab) -> Verdict {
+    lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    renew_clients_table(lab)?;
+    fill(lab, "/var/lib/postgresql/15")?;
+    let (primary, [plain, ..]) = (lab.primary()?, typed("17")?);
+    let (before, client) = (orders(lab, &primary)?, lab.patient_client()?);
+
+    type_in(lab, &plain.replace("srv1", &primary), "")?;
+
+    lab.wait_for_full_strength()?;
+    lab.wait_until_all_in_sync(Rule::Any(1))?;
+    lab.finish(client)?;
+    assert_all_run(lab, "17")?;
+    assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", &before)?;
+    demand(linked(lab)?.len() == 2, "the primary and one standby should have linked")
+}
+
 /// The README's cluster, with an archive, and clients behind PgBouncer. Then an old CIB, and a failover.
 pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     set_up(lab)?;
