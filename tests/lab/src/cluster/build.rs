@@ -280,6 +280,7 @@ pub(super) fn start_switch() -> Result<()> {
 
 fn boot_all(plan: &Plan) -> Result<()> {
     plan.nodes.iter().try_for_each(|node| switch::order(&format!("on {}", node.name)).map(drop))?;
+    plan.nodes.iter().try_for_each(wait_for_address)?;
     plan.nodes.iter().filter(|node| plan.runs_systemd(node)).try_for_each(|node| wait_for_systemd(&node.name))
 }
 

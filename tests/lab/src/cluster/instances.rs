@@ -1,16 +1,16 @@
 //! The PostgreSQL instances: making the first, copying it, rebuilding one from the primary.
 
-use std::process::Command;
 use std::time::Duration;
 
 use super::created;
 use super::database::Database;
 use super::node_shell::{check_on, run_on};
+use super::saved::{self, SavedVolume};
 use crate::error::{Error, Result};
 use crate::node::{disk, power_cut};
+use crate::paths;
 use crate::plan::{Plan, VIP};
 use crate::profile::{Guard, Layout, MONITOR_ROLE, PASSWORD, Role, Setup};
-use crate::{paths, run};
 
 const INITDB_LIMIT: Duration = Duration::from_secs(120);
 const BASEBACKUP_LIMIT: Duration = Duration::from_secs(120);
@@ -57,9 +57,10 @@ pub(crate) fn make(plan: &Plan) -> Result<()> {
     let Some((first, others)) = nodes.split_first() else {
         return Ok(());
     };
-    plan.databases().iter().try_for_each(|database| init(plan, *database, first))?;
+    let scripts: Vec<_> = plan.databases().iter().map(|database| init_script(plan, *database)).collect();
+    SavedVolume::by(plan, &scripts)?.load_or(first, || scripts.iter().try_for_each(|script| init(first, script)))?;
     for other in others {
-        copy(first, other)?;
+        saved::copy(&paths::volume(first), &paths::volume(other))?;
         for database in plan.databases() {
             let signal = plan.data_of(*database).join("standby.signal").display().to_string();
             check_on(other, &["runuser", "-u", "postgres", "--", "touch", &signal])?;
@@ -104,7 +105,7 @@ fn lay_out(plan: &Plan, node: &str) -> Result<()> {
         .map(drop)
 }
 
-fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
+fn init_script(plan: &Plan, database: Database) -> String {
     let bindir = plan.bindir().display().to_string();
     let pgdata = plan.data_of(database).display().to_string();
     let checksums = checksums_option(plan);
@@ -120,7 +121,7 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
         }
         (Database::Neighbour, _) | (_, Layout::Together | Layout::Debian | Layout::DebianByDatadir) => String::new(),
     };
-    let script = format!(
+    format!(
         "set -e; cd /
          {bindir}/initdb --pgdata={pgdata} {checksums} --auth-local=peer --auth-host=trust \
             --encoding=UTF8 --locale=C.UTF-8 --no-sync >/dev/null
@@ -130,8 +131,11 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
          {bindir}/pg_ctl start --silent --pgdata={pgdata} -o '{ALONE}' --log=/tmp/first.log || {{ cat /tmp/first.log >&2; false; }}
          {bindir}/psql -Xq -h /tmp -p 5432 -v ON_ERROR_STOP=1 -v role=replicator <<'END' >/dev/null\n{statements}END
          {bindir}/pg_ctl stop --silent --pgdata={pgdata}\n"
-    );
-    let output = run_on(node, &["runuser", "-u", "postgres", "--", "bash", "-c", &script], INITDB_LIMIT)?;
+    )
+}
+
+fn init(node: &str, script: &str) -> Result<()> {
+    let output = run_on(node, &["runuser", "-u", "postgres", "--", "bash", "-c", script], INITDB_LIMIT)?;
     match output.code == 0 && !output.stderr.contains("ERROR") {
         true => Ok(()),
         false => Err(Error::Program {
@@ -171,13 +175,6 @@ fn checksums_option(plan: &Plan) -> &'static str {
         (false, 18..) => "--no-data-checksums",
         (false, _) => "",
     }
-}
-
-/// The whole volume: what a profile has beside the data directory is there as well.
-fn copy(from: &str, to: &str) -> Result<()> {
-    let mut copy = Command::new("cp");
-    copy.args(["--archive", "--reflink=auto"]).arg(paths::volume(from).join(".")).arg(paths::volume(to));
-    run::check(&mut copy, INITDB_LIMIT).map(drop)
 }
 
 /// Moves an instance aside as the agent names such directories, `pg_wal` that lies elsewhere with it.

@@ -7,5 +7,6 @@ pub(crate) mod created;
 pub(crate) mod database;
 pub(crate) mod instances;
 pub(crate) mod node_shell;
+mod saved;
 pub(crate) mod sites;
 pub(crate) mod state;
