@@ -113,7 +113,20 @@ impl Lab {
     fn take_parameters_back(&self, changes: &[Change]) -> Result<usize> {
         let last: Vec<_> = changes.iter().rev().take_while(|change| change.kind == Kind::Parameter).collect();
         let first_values: BTreeMap<_, _> = last.iter().map(|change| (&*change.name, &*change.before)).collect();
-        self.write_parameters(&Vec::from_iter(first_values)).map(|()| last.len())
+        if first_values.values().all(|value| value.is_empty()) {
+            self.remove_parameters(first_values.into_keys())?;
+        } else {
+            self.write_parameters(&Vec::from_iter(first_values))?;
+        }
+        Ok(last.len())
+    }
+
+    /// In one change, like pcs, which is slow to start.
+    fn remove_parameters<'a>(&self, names: impl Iterator<Item = &'a str>) -> Result<()> {
+        let any = names.map(|name| format!("@name='{name}'")).collect::<Vec<_>>().join(" or ");
+        let path = format!("//primitive[@id='{RESOURCE}']/instance_attributes/nvpair[{any}]");
+        self.change(&["cibadmin", "--delete-all", "--force", "--xpath", &path])?;
+        self.change(&["crm_resource", "--wait"])
     }
 
     /// An empty value means that the property is not set.

@@ -36,10 +36,15 @@ pub(crate) fn reach(wish: &Wish) -> Result<Lab> {
 }
 
 /// Whether this lab is the wanted one, with the agent as it was built last.
-pub(crate) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
+pub(super) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
     let wanted = wish.install.as_deref().map(|deb| fs::read(package::binary(deb).ok()?).ok());
     let installed = |node: &str| fs::read(paths::upper(node).join(package::BINARY)).ok();
     let is_installed = |node: &String| wanted.as_ref().is_none_or(|wanted| *wanted == installed(node));
+    is_of_that_kind(lab, wish) && lab.nodes().iter().all(is_installed)
+}
+
+/// The same without unpacking the package, for a lab that is known to have it.
+pub(crate) fn is_of_that_kind(lab: &Lab, wish: &Wish) -> bool {
     lab.plan.example == wish.example
         && lab.plan.agent == wish.agent
         && wish.postgresql().is_ok_and(|wanted| lab.plan.postgresql == wanted)
@@ -51,7 +56,6 @@ pub(crate) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
         && lab.plan.disks == wish.disks.or_directories()
         && lab.plan.profile == wish.profile
         && lab.nodes() == wish.nodes
-        && lab.nodes().iter().all(is_installed)
 }
 
 pub(crate) fn build_anew(wish: &Wish) -> Result<Lab> {

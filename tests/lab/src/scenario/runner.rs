@@ -174,7 +174,7 @@ fn prepare(scenario: &Scenario, wish: &Wish, released: Option<&Path>, left: Left
         (None, true, _) => build::up_bare(&wish).and_then(|()| Lab::attach())?,
         (None, false, true) => full_strength::build_anew(&wish)?,
         (None, false, false) => match Lab::attach() {
-            Ok(lab) if left == Left::Healed && full_strength::is_as_wished(&lab, &wish) => lab,
+            Ok(lab) if left == Left::Healed && full_strength::is_of_that_kind(&lab, &wish) => lab,
             _ => full_strength::reach(&wish)?,
         },
     };
