@@ -178,3 +178,40 @@ fn fencings(log: &str, node: &str) -> usize {
     }
     count
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exit_code_is_judged_by_its_operation() {
+        for (operation, outcome, has_failed) in [
+            ("probe", "not running | call=21 key=pgsql_monitor_0 rc=7", false),
+            ("monitor", "not running | call=21 key=pgsql_monitor_2000 rc=7", true),
+            ("monitor", "promoted | call=28 key=pgsql_monitor_2000 rc=8", false),
+            ("monitor", "Cancelled | call=28 key=pgsql_monitor_2000", false),
+            ("start", "error (it said rc=0 once) | call=23 key=pgsql_start_0 rc=1", true),
+            ("promote", "Timed Out after 1m | call=26 key=pgsql_promote_0", true),
+        ] {
+            let line = format!("notice: Result of {operation} operation for pgsql on srv3: {outcome}");
+            assert_eq!(action(&line), Some(Action { resource: "pgsql", operation, node: "srv3", has_failed }));
+        }
+    }
+
+    #[test]
+    fn only_a_probe_may_find_the_other_role() {
+        for (interval, has_failed) in [(0, false), (10000, true)] {
+            let line = format!(
+                "action 3 (pgsql_monitor_{interval} on srv1): expected 'ok' but got 'promoted' | target-rc=0 rc=8 call-id=9"
+            );
+            assert_eq!(action(&line).unwrap().has_failed, has_failed);
+        }
+    }
+
+    #[test]
+    fn a_node_that_stays_off_is_fenced_once() {
+        let log = "1 off srv1: ok off\n2 fence-reboot srv1: ok stays off\n3 fence-reboot srv1: ok stays off\n\
+                   4 on srv1: ok on\n5 sbd-watchdog srv1: off, and boots soon\n6 fence-reboot srv10: ok on\n";
+        assert_eq!(["srv1", "srv10", "srv2"].map(|node| fencings(log, node)), [2, 1, 0]);
+    }
+}
