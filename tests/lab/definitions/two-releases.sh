@@ -4,6 +4,10 @@
 # If $4 is "all", both get PostGIS, and /usr/src/regress the regression tests of version 15; that needs Debian 12's image.
 set -euo pipefail
 
+# This namespace has copies of the running labs' mounts, and a power cut there waits until its disk is released.
+findmnt --list --noheadings --output TARGET | sed -En '\#^/run/pgbaton-lab-[^/]*$|/target/lab/data[^/]*/[^/]*$#p' |
+    while read -r mount; do umount --lazy "$mount" || [ ! -e "$mount" ]; done
+
 mkdir -p "$2" "$2.work" "$2.root"
 mount -t overlay overlay -o "lowerdir=$1,upperdir=$2,workdir=$2.work" "$2.root"
 mount --rbind /dev "$2.root/dev"
