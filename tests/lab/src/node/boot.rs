@@ -17,6 +17,9 @@ use crate::{paths, switch};
 pub(crate) fn boot(name: &str, services: bool) -> Result<ExitCode> {
     Group::make(&format!("node-{name}"))?.join()?;
     // The mounts become PID 1's own only in PID 1: this process keeps the machine's root.
+    // Linux shares the cores among sessions first (autogroup, sched(7)). In one session, all nodes' Pacemakers and agents
+    // together would get as much as a single process of PostgreSQL, each of which has its own.
+    nix::unistd::setsid().doing(|| format!("make a session for node '{name}'"))?;
     let apart =
         CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC;
     unshare(apart).doing(|| format!("make the namespaces of node '{name}'"))?;
