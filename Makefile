@@ -18,7 +18,7 @@
 ##                    LABS=2 run at once, SHARDS=3/8 runs one share, RESUME=1 skips what has passed
 ##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 ##   lab-faults       20 random faults of a fixed seed
-##   lab-campaigns    all campaigns of make test-long
+##   lab-campaigns    all campaigns of make test-long, and the scenarios that only repeat others
 ##   campaign         random faults: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
 ##   campaign-commands  random commands in a row, at once and beside faults: SEED, COMMANDS, SYNC, PGBOUNCER
 ##   campaign-sites   random faults, swaps and activations of two sites: SEED, FAULTS
@@ -163,6 +163,7 @@ test-long: lab-ready
 
 .PHONY: lab-campaigns
 lab-campaigns:
+	@$(MAKE) --no-print-directory lab-scenarios LAB_OPTIONS=--repetitions UPGRADES=
 	@$(MAKE) --no-print-directory lab-faults
 	@$(MAKE) --no-print-directory campaign-commands SEED=51 SYNC=on PGBOUNCER=1
 	@$(MAKE) --no-print-directory campaign-commands SEED=52

@@ -57,9 +57,9 @@ mod sites;
 mod slots_and_their_bound;
 mod standby_mode_of_the_primarys_node;
 mod switchover_and_back;
-mod switchover_ten_times_round;
 mod switchover_to_a_lagging_standby;
 mod switchover_with_a_large_dirty_buffer;
+mod switchovers_round;
 mod sync;
 mod three_nodes_without_vip;
 mod throttled;
@@ -228,7 +228,19 @@ const SHORT: &[&str] = &[
     "moving_in_of_plain_servers",
 ];
 
-/// All of them, in the order in which they run. Those that need a cluster of their own come last.
+/// These repeat another scenario many times, or with other seeds. They run with the campaigns, or by name.
+const REPETITIONS: &[Scenario] = &[
+    scenario("switchover_ten_times_round", switchovers_round::switchovers::<10>),
+    scenario("sync_switchover_ten_times", sync::operating::switchovers::<10>),
+    scenario("pgbouncer_twenty_switchovers", operator::pgbouncer::switchovers::<20>),
+    scenario("pgbouncer_twenty_switchovers_with_sync", operator::pgbouncer::switchovers_with_sync::<20>),
+    scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
+    scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),
+    scenario("explain_predicts_4", operator::prediction::ten_losses::<4>),
+    scenario("explain_predicts_5", operator::prediction::ten_losses::<5>),
+];
+
+/// All others, in the order in which they run. Those that need a cluster of their own come last.
 pub(crate) const ALL: &[Scenario] = &[
     scenario("cold_start", cold_start::cold_start),
     scenario("switchover_and_back", switchover_and_back::switchover_and_back),
@@ -345,7 +357,7 @@ pub(crate) const ALL: &[Scenario] = &[
         power_loss_of_all_after_a_failover::power_loss_of_all_after_a_failover,
     ),
     scenario("two_primaries_without_fencing", two_primaries_without_fencing::two_primaries_without_fencing),
-    scenario("switchover_ten_times_round", switchover_ten_times_round::switchover_ten_times_round),
+    scenario("switchovers_round", switchovers_round::switchovers::<3>),
     scenario("wal_is_gone", wal_is_gone::wal_is_gone),
     scenario("wal_is_gone_and_no_clone_is_wanted", wal_is_gone::wal_is_gone_and_no_clone_is_wanted),
     scenario("clone_interrupted_by_power_loss", clone_interrupted_by_power_loss::clone_interrupted_by_power_loss),
@@ -380,9 +392,9 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("bad_input_with_two_resources", operator::bad_input::with_two_resources),
     scenario("bad_input_without_a_cluster", operator::bad_input::without_a_cluster),
     Scenario { fresh: true, ..scenario("pgbouncer_restart", operator::pgbouncer::restart) },
-    scenario("pgbouncer_switchover", operator::pgbouncer::switchover),
-    scenario("pgbouncer_twenty_switchovers", operator::pgbouncer::twenty_switchovers),
-    scenario("pgbouncer_twenty_switchovers_with_sync", operator::pgbouncer::twenty_switchovers_with_sync),
+    scenario("pgbouncer_switchover", operator::pgbouncer::switchovers::<1>),
+    scenario("pgbouncer_switchovers_round", operator::pgbouncer::switchovers::<3>),
+    scenario("pgbouncer_switchovers_round_with_sync", operator::pgbouncer::switchovers_with_sync::<3>),
     scenario("pgbouncer_arrivals", operator::pgbouncer::arrivals),
     scenario("pgbouncer_refusals", operator::pgbouncer::refusals),
     scenario("pgbouncer_command_killed", operator::pgbouncer::command_killed),
@@ -459,10 +471,6 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("pause_and_resume", operator::switchover::pause_and_resume),
     scenario("explain_with_a_standby_in_maintenance", operator::prediction::with_a_standby_in_maintenance),
     scenario("explain_predicts_1", operator::prediction::ten_losses::<1>),
-    scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
-    scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),
-    scenario("explain_predicts_4", operator::prediction::ten_losses::<4>),
-    scenario("explain_predicts_5", operator::prediction::ten_losses::<5>),
     // Synchronous commits that the agent manages.
     scenario("sync_switched_on_while_rows_are_written", sync::operating::switched_on_while_rows_are_written),
     scenario("sync_standby_stopped_as_planned", sync::standbys::standby_stopped_as_planned),
@@ -486,7 +494,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("sync_strict_primary_lost_long_after_its_standbys", sync::primary_lost::lost_long_after_its_standbys),
     scenario("sync_primary_cut", sync::primary_lost::primary_cut),
     scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
-    scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),
+    scenario("sync_switchovers_round", sync::operating::switchovers::<3>),
     scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
     scenario("package_touches_no_server", versions::package::touches_no_server),
     // Backups.

@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::journal::{self, Entry};
 use super::shard::Shard;
-use super::{ALL, SHORT, Scenario, Version};
+use super::{ALL, REPETITIONS, SHORT, Scenario, Version};
 use crate::cluster::build::{self, Wish};
 use crate::cluster::instances;
 use crate::error::{Error, Result, unexpected};
@@ -22,6 +22,9 @@ pub(crate) struct Choice {
     /// Without names: only those of `make test`
     #[arg(long)]
     short: bool,
+    /// Those that repeat another scenario many times, which otherwise run only by name
+    #[arg(long, conflicts_with_all = ["names", "short"])]
+    repetitions: bool,
     /// Leave this one out
     #[arg(long, value_name = "NAME")]
     except: Vec<String>,
@@ -38,7 +41,7 @@ pub(crate) struct Choice {
 
 impl Choice {
     fn scenarios(&self) -> Result<impl Iterator<Item = Scenario>> {
-        let mut chosen = choose(&self.names, self.short)?;
+        let mut chosen = if self.repetitions { REPETITIONS.to_vec() } else { choose(&self.names, self.short)? };
         for name in &self.except {
             let unwanted = find(name)?;
             chosen.retain(|scenario| scenario.name != unwanted.name);
@@ -110,7 +113,7 @@ fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
 }
 
 fn find(name: &str) -> Result<Scenario> {
-    let found = ALL.iter().find(|scenario| scenario.name == name).copied();
+    let found = ALL.iter().chain(REPETITIONS).find(|scenario| scenario.name == name).copied();
     found.ok_or_else(|| Error::Unexpected(format!("no scenario '{name}'; `lab scenario --list` shows them")))
 }
 

@@ -18,26 +18,18 @@ const LIMIT: Duration = Duration::from_secs(60);
 const SHARED: &str = "[databases]\nelsewhere = host=192.0.2.100 port=5499 pool_mode=session\n\
     shop = host=192.0.2.100 dbname=postgres";
 
-pub(crate) fn switchover(lab: &Lab) -> Verdict {
-    switchovers(lab, 1)
-}
-
-pub(crate) fn twenty_switchovers(lab: &Lab) -> Verdict {
-    switchovers(lab, 20)
-}
-
-pub(crate) fn twenty_switchovers_with_sync(lab: &Lab) -> Verdict {
+pub(crate) fn switchovers_with_sync<const COUNT: usize>(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
-    switchovers(lab, 20)
+    switchovers::<COUNT>(lab)
 }
 
 /// The primary goes round, so the command runs on the third node, the new primary and the old one in turn.
-fn switchovers(lab: &Lab, count: usize) -> Verdict {
+pub(crate) fn switchovers<const COUNT: usize>(lab: &Lab) -> Verdict {
     let nodes @ [_, _, here] = &lab.cast()?;
     let poolers = lab.pgbouncers(here, ["", SHARED])?;
     let mut held = Vec::new();
     under_pgbench(lab, &poolers, || {
-        for to in nodes.iter().cycle().skip(1).take(count) {
+        for to in nodes.iter().cycle().skip(1).take(COUNT) {
             held.push(held_by(lab, here, &format!("switchover --to {to} --yes"))?);
             lab.assert_primary(to)?;
             lab.wait_for_full_strength()?;
@@ -45,7 +37,7 @@ fn switchovers(lab: &Lab, count: usize) -> Verdict {
         Ok(())
     })?;
     held.sort_unstable();
-    lab.remark(format!("held for {} ms in the median, {} ms at most", held[count / 2], held[count - 1]));
+    lab.remark(format!("held for {} ms in the median, {} ms at most", held[COUNT / 2], held[COUNT - 1]));
     lab.assert_no_failures()
 }
 

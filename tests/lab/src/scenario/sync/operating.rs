@@ -7,11 +7,10 @@ use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::harness::sync::{Rule, USERS_OWN};
 use crate::scenario::Verdict;
-use crate::scenario::switchover_ten_times_round::after;
+use crate::scenario::switchovers_round::after;
 use crate::wait;
 
 const RELOAD_LIMIT: Duration = Duration::from_secs(5);
-const SWITCHOVERS: usize = 10;
 /// The first commit of a new primary waits until a standby has connected.
 const FIRST_COMMIT: Duration = Duration::from_millis(1500).saturating_add(wait::MARGIN);
 /// As pgbaton-sync(7) asks: a standby that has reached the old primary just before the address left finds out only by sending.
@@ -43,7 +42,7 @@ pub(crate) fn switched_on_while_rows_are_written(lab: &Lab) -> Verdict {
 }
 
 /// The record names no primary, so it stays as it is.
-pub(crate) fn switchover_ten_times(lab: &Lab) -> Verdict {
+pub(crate) fn switchovers<const COUNT: usize>(lab: &Lab) -> Verdict {
     lab.nodes().iter().try_for_each(|node| lab.configure(node, REPORT_OFTEN))?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
@@ -51,7 +50,7 @@ pub(crate) fn switchover_ten_times(lab: &Lab) -> Verdict {
     let (impatient, mut outages) = (lab.writing_client()?, Vec::new());
     impatient.wait_for_rows(1)?;
 
-    for round in 1..=SWITCHOVERS {
+    for round in 1..=COUNT {
         let next = after(lab, &lab.primary()?)?;
         let before = impatient.acknowledged();
         lab.switch_over_to(&next)?;

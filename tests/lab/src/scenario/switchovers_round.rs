@@ -1,23 +1,22 @@
-//! Ten switchovers, round the nodes, while pgbench writes. Nothing is lost, nothing is fenced, and no node ever has WAL of
+//! Switchovers round the nodes, while pgbench writes. Nothing is lost, nothing is fenced, and no node ever has WAL of
 //! its own.
 
 use super::Verdict;
 use crate::error::{Error, unexpected};
 use crate::harness::Lab;
 
-const ROUNDS: usize = 10;
 /// pgbench's scale: 150 MB.
 const SCALE: u32 = 10;
 const TRANSACTIONS: u64 = 50;
 
-pub(super) fn switchover_ten_times_round(lab: &Lab) -> Verdict {
+pub(super) fn switchovers<const COUNT: usize>(lab: &Lab) -> Verdict {
     let before = lab.boots();
     lab.fill_pgbench(SCALE)?;
     let Some(observer) = lab.nodes().pop() else { return unexpected("the lab has no nodes") };
     let load = lab.pgbench_from(&observer)?;
     let client = lab.writing_client()?;
 
-    for _ in 0..ROUNDS {
+    for _ in 0..COUNT {
         let next = after(lab, &lab.primary()?)?;
         lab.switch_over_to(&next)?;
         client.wait_for_rows(50)?;
