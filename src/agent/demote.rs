@@ -114,6 +114,7 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
     let handed = session.map(|session| disqualifications::disqualified_but_streaming(cx, session)).unwrap_or_default();
     let senders = session.map(|session| stopping::outside_senders(cx, session)).unwrap_or_default();
     session.iter().for_each(|session| sync::upkeep::warn_of_waiters(cx, session));
+    session.iter().for_each(|session| slots::name_own_slot(cx, session));
     let is_last = is_the_last_primary(cx);
     let withdrawing = begin_stepping_down(cx);
     let ending = stopping::end(cx, time, &senders, &is_elsewhere)?;

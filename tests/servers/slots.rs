@@ -494,7 +494,7 @@ fn what_a_standby_asked_an_old_primary_to_keep_from_vacuum_is_forgotten() {
     promotion.announce(&[&old, new, &standbys[1]]);
     promotion.promote().expect_code(0);
     cluster.move_address_to(new);
-    wait_until("srv3 uses its slot", || new.sql(ACTIVE) == "pgbaton_srv3");
+    wait_until("both use their slots", || new.sql(ACTIVE) == "pgbaton_srv1 pgbaton_srv3");
     monitor(new, "yes");
     let look = || {
         write_segments(new, 5);

@@ -10,4 +10,4 @@ mod orders;
 pub(crate) mod senders;
 mod upkeep;
 
-pub(crate) use upkeep::{begin_withdrawing_hold, finish_withdrawing_hold, maintain};
+pub(crate) use upkeep::{begin_withdrawing_hold, finish_withdrawing_hold, maintain, name_own_slot};

@@ -68,6 +68,35 @@ fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut Slo
     result.map_err(Failure::of)
 }
 
+/// Sets `primary_slot_name` before the demotion of a primary that has never been a standby. It would otherwise stream
+/// without its slot, and a later monitor would interrupt that stream while commits wait for it.
+pub(crate) fn name_own_slot(cx: &Context, session: &Session) {
+    if cx.notes.load().slots.published.is_none() {
+        return;
+    }
+    if let Err(failure) = write_own_name(cx, session) {
+        log::warn!("cannot set primary_slot_name before the demotion: {failure}; a later monitor will");
+    }
+}
+
+fn write_own_name(cx: &Context, session: &Session) -> Result<(), Failure> {
+    let (own, deadline) = (SlotName::of(&cx.node.name()?), cx.deadline().at_most(Duration::from_secs(1)));
+    let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+    // The monitor that makes a standby use its slot also creates the other nodes' slots there.
+    let all_provide_it = own_slots(&facts.slots).iter().all(|it| it.name == own || it.slot.user.is_some());
+    let view = primary_slot::View {
+        value: &facts.primary_slot_name,
+        own: &own,
+        used: true,
+        not_streaming_for: Duration::ZERO,
+    };
+    if primary_slot::next(&view, all_provide_it.then_some(true)) == primary_slot::Step::Set {
+        slots::set_primary_slot(session, Some(&own), facts.version, deadline).map_err(Failure::of)?;
+        log::info!("set primary_slot_name to {own}");
+    }
+    Ok(())
+}
+
 fn forget_published_hold(cx: &Context) {
     cx.notes.change(|notes| notes.slots.published = None);
 }

@@ -16,7 +16,8 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// Three monitors of a standby, and half of `wal_sender_timeout`.
 const BEFORE_TIMEOUT: Duration = Duration::from_secs(30);
 const ONE_AT_A_TIME: &str = "only one command runs at a time";
-const CONFIRMING: &str = "select count(*) from pg_stat_replication where sync_state = 'quorum'";
+const CONFIRMING: &str = "select count(*) from pg_stat_replication join pg_replication_slots on active_pid = pid \
+    where sync_state = 'quorum'";
 
 /// The standbys connect to the demoted primary while it still has the address, and take their slots there.
 pub(crate) fn switchover_and_back(lab: &Lab) -> Verdict {
