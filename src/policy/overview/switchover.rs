@@ -129,6 +129,13 @@ pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> 
     if now.serving().is_none_or(|primary| primary.name != *to) {
         return Some("is not the primary any more".to_owned());
     }
+    // A node that is lost may be back in time.
+    let has_served = |it: &&Member| before.leader() == Some(it) || before.streams(it);
+    for Member { name, .. } in before.status.members.iter().filter(has_served) {
+        if now.status.member(name.as_str()).is_none_or(|it| it.in_standby_mode || it.banned_by.is_some()) {
+            return Some(format!("{name} may run no instance any more"));
+        }
+    }
     let stopped = now.stopped_followers().into_iter().find(|id| !before.stopped_followers().contains(id));
     stopped.map(|id| format!("{id} does not run"))
 }
@@ -187,6 +194,14 @@ mod tests {
     use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
     use crate::policy::sync::zones::Zones;
     use crate::types::{Lsn, Moment};
+
+    #[test]
+    fn a_standby_that_may_not_run_any_more_is_not_waited_for() {
+        let (before, primary) = (changed(&[]), node("srv1"));
+        assert_eq!(lack(&before, &before, &primary), None);
+        let now = changed(&[|it| it.status.members[2].in_standby_mode = true]);
+        assert_eq!(lack(&before, &now, &primary).unwrap(), "srv3 may run no instance any more");
+    }
 
     #[test]
     fn a_standby_that_could_not_take_over_at_once_is_refused_and_passed_over() {
