@@ -9,7 +9,9 @@ use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::primary::{origin, promotion_history, scoring};
 use super::steps::report::{self, healthy};
 use super::steps::server::{recovery, takeover, unarchived};
-use super::steps::{archiving, follow, login_refused, rejoin, restored, site, slots, standby, sync, warnings};
+use super::steps::{
+    archiving, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
+};
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, processes, progress};
@@ -89,6 +91,7 @@ fn look_after(cx: &Context, role: Role, session: Option<&Session>) -> Result<Opt
     };
     configuration::look_after(cx, session);
     next_start::look_after(cx, session);
+    reachability::look_after(cx, role, session);
     warnings::look_after(cx, session);
     Ok(condition)
 }

@@ -22,7 +22,8 @@ pub(crate) fn read(cib: &Cib, cluster: &Cluster) -> Vec<Decision> {
     }
 }
 
-/// The caller has the cluster's turn, so nobody else has added one since `cib` was read.
+/// The caller has the cluster's turn, so nobody else has added one since `cib` was read. A second call with the same
+/// `cib` replaces the entry of the first.
 pub(crate) fn add(cib: &Cib, cluster: &Cluster, decision: Decision, deadline: Deadline) -> Result<(), ClusterError> {
     let mut all = read(cib, cluster);
     all.insert(0, decision);

@@ -26,6 +26,7 @@
 
 pub(super) mod field;
 pub(crate) mod next_start;
+pub(crate) mod unreached;
 pub(crate) mod warnings;
 
 use std::collections::BTreeMap;
@@ -39,6 +40,7 @@ use super::{Cluster, ClusterError, attributes, complete};
 use crate::policy::condition::Reasons;
 use crate::policy::lag::Lag;
 use crate::policy::next_start::NextStart;
+use crate::policy::reachability::Reachability;
 use crate::sys::Deadline;
 use crate::types::{About, HbaReport, KeptAside, KeptEntry, KeptVersion, NodeName, Pending, Reply, Timeline};
 
@@ -166,6 +168,13 @@ pub(crate) fn read_about_files(
     let hba = |text: &str| HbaReport::parse(&plain(text.split('|').find_map(|field| field.strip_prefix("hba="))?));
     let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter();
     Ok(entries.map(|entry| (entry.node, (hba(&entry.value), next_start::parse(&entry.value)))).collect())
+}
+
+/// The field of [`unreached`] of each node that has it.
+pub(crate) fn read_reachability(cluster: &Cluster, deadline: Deadline) -> Result<Reachability, ClusterError> {
+    let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter();
+    let all = entries.map(|entry| (entry.node, unreached::parse(&entry.value)));
+    Ok(Reachability(all.filter(|(_, failures)| !failures.is_empty()).collect()))
 }
 
 fn parse_pending(word: &str) -> Pending {

@@ -5,9 +5,11 @@
 //! standbys. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
 
 pub(crate) mod address;
+pub(crate) mod admission;
 pub mod checkup;
 pub(crate) mod directories;
 pub mod files;
+pub(crate) mod handshake;
 pub(crate) mod installation;
 pub mod listener;
 pub(crate) mod other_site;

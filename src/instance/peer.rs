@@ -13,7 +13,9 @@ use super::rejoin::source;
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::silence_kind::{NO_ANSWER_WITHIN, SilenceKind, THIS_NODE, UNPROVEN, is_unprotected};
+use crate::policy::overview::silence_kind::{
+    HAD_ONLY, NO_ANSWER_WITHIN, SilenceKind, THIS_NODE, UNPROVEN, is_unprotected,
+};
 use crate::policy::site::upstream::with_local_port;
 use crate::sys::{Deadline, Program, ProgramError, concurrently};
 use crate::types::{Conninfo, Follow, span};
@@ -24,10 +26,13 @@ const LOOKUP: Duration = Duration::from_secs(2);
 /// A server that has had less time is not said to be silent: on a busy machine, `psql` needs much of that to start.
 const FAIR: Duration = Duration::from_secs(1);
 
-/// Without the first two, the owner of the database could choose the functions and the role. With the third,
-/// `transaction_read_only` tells whether the server is a standby. A standby refuses serializable transactions.
-const SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off -c statement_timeout=10s \
+/// Without the first two, the owner of the database could choose the functions and the role. A standby refuses
+/// serializable transactions.
+const SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c statement_timeout=10s \
      -c default_transaction_isolation=read\\ committed";
+
+/// With this, `transaction_read_only` tells whether the server is a standby.
+const WRITABLE: &str = "-c default_transaction_read_only=off";
 
 /// The values of libpq's `replication`. The first takes both SQL and replication commands, the others one of them.
 pub const BOTH: &str = "database";
@@ -148,10 +153,33 @@ impl Route {
     /// # Errors
     /// That a password is missing, else why the first kind was refused, or that time ran out.
     pub fn ask(&self, instance: &Instance, kinds: &[&str], sql: &[String], limit: Deadline) -> Result<Answer, String> {
+        self.ask_with(&format!("{SETTINGS} {WRITABLE}"), instance, kinds, sql, limit)
+    }
+
+    /// The same in a session that is read-only if a client's would be.
+    pub(crate) fn ask_with_defaults(
+        &self,
+        instance: &Instance,
+        kinds: &[&str],
+        sql: &[String],
+        limit: Deadline,
+    ) -> Result<Answer, String> {
+        self.ask_with(SETTINGS, instance, kinds, sql, limit)
+    }
+
+    fn ask_with(
+        &self,
+        options: &str,
+        instance: &Instance,
+        kinds: &[&str],
+        sql: &[String],
+        limit: Deadline,
+    ) -> Result<Answer, String> {
         let (mut patience, mut refusal) = (limit.remaining(), None);
         for kind in kinds {
             let statements = sql.iter().filter(|statement| is_understood(kind, statement)).flat_map(|it| ["-c", it]);
-            let psql = self.psql(instance, kind, limit).map_err(|why| format!("{THIS_NODE} cannot ask: {why}"))?;
+            let psql =
+                self.psql(instance, kind, options, limit).map_err(|why| format!("{THIS_NODE} cannot ask: {why}"))?;
             if refusal.is_none() {
                 patience = limit.remaining();
             }
@@ -171,11 +199,11 @@ impl Route {
         Err(refusal.unwrap_or_else(|| unanswered(patience)))
     }
 
-    fn psql(&self, instance: &Instance, kind: &str, deadline: Deadline) -> Result<Program, String> {
+    fn psql(&self, instance: &Instance, kind: &str, options: &str, deadline: Deadline) -> Result<Program, String> {
         let owner = instance.owner().map_err(|e| e.to_string())?;
         let database = if kind == PHYSICAL { source::REPLICATION } else { &instance.parameters.pgdatabase };
         // Not under the node's name, or it would be taken for the standby.
-        let to = self.0.without_secrets().with("application_name", "pgbaton").with("options", SETTINGS);
+        let to = self.0.without_secrets().with("application_name", "pgbaton").with("options", options);
         let to = to.with("replication", kind).with("dbname", database).with("connect_timeout", "10");
         // Only here does an empty password outrank that of a service file.
         let to = if self.0.get("password") == Some("") { to.with("password", "") } else { to };
@@ -192,7 +220,7 @@ impl Route {
 /// The complaint about a server that has had so much time.
 pub(crate) fn unanswered(patience: Duration) -> String {
     if patience < FAIR {
-        format!("{THIS_NODE} had only {} left for the question; it or its name resolver may be slow", span(patience))
+        format!("{HAD_ONLY} {} left for the question; it or its name resolver may be slow", span(patience))
     } else {
         format!("{NO_ANSWER_WITHIN} {}", span(patience))
     }

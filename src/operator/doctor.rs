@@ -51,7 +51,16 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         }
     }
     let failing = if arguments.strict { Grade::Warning } else { Grade::Error };
-    Ok(context.shown(if reports.iter().any(|report| report.grade >= failing) { Exit::Attention } else { Exit::Done }))
+    let lacked_time = deadline.has_passed() || !facts.busy_nodes().is_empty();
+    let exit = if reports.iter().any(|report| report.grade >= failing) {
+        Exit::Attention
+    } else if lacked_time && !findings(&reports, Grade::Unchecked).is_empty() {
+        context.out.say("Some checks ran out of time; repeat the command with a longer --timeout.");
+        Exit::CannotTell
+    } else {
+        Exit::Done
+    };
+    Ok(context.shown(exit))
 }
 
 fn findings(reports: &[Report], grade: Grade) -> Vec<(&Check, &Finding)> {

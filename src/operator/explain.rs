@@ -22,6 +22,7 @@ use crate::policy::overview::pacemaker::{Member, Planned, in_words};
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::{is_standby, other_in_words};
+use crate::survey::findings;
 use crate::sys::Deadline;
 use crate::types::{NodeName, Score, listed, size};
 
@@ -74,11 +75,13 @@ fn examine<'a>(
     let ticket = sites.filter(|it| is_standby(it, overview)).and_then(|it| it.site.ticket.as_ref());
     let granted = ticket.map(|ticket| supposing_granted(&context.snapshot.cib, ticket));
     let cib = granted.as_ref().unwrap_or(&context.snapshot.cib);
-    let election = Election::new(overview, published, &lost);
+    let reachability = findings::reachability(overview, deadline);
+    let election = Election::new(overview, published, &lost).with(&reachability);
     let spare = (overview.source == Source::Live).then(|| members::spare_votes(deadline)).flatten();
     let quorum = keeps_quorum(overview, &lost, spare);
     let (stays, forecast) = foresee(cib, overview, &election, (&lost, quorum != Some(false)), deadline)?;
     let mut doubts = outlook::doubts(overview, &election, stays.is_none(), quorum);
+    doubts.extend(outlook::doubt_about_winner(overview, &forecast, &reachability));
     doubts.extend(published.unread.iter().map(|why| format!("the ballots are not known: {why}")));
     Ok(Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites })
 }
@@ -221,6 +224,9 @@ impl Account<'_> {
             (_, Some((node, _))) => format!("{node}: no node that votes has more WAL"),
             _ if self.quorum == Some(false) => "NO PRIMARY: the nodes that remain have no quorum".to_owned(),
             _ if self.exit() == Exit::CannotTell => "its result cannot be told from here".to_owned(),
+            _ if !self.election.unreached_sources().is_empty() => {
+                format!("NO PRIMARY: no WAL can be fetched from {}", listed(self.election.unreached_sources(), ", "))
+            }
             _ if self.election.voters.iter().any(|node| promotes(&self.election.verdict(node, false))) => {
                 format!("NO PRIMARY: Pacemaker promotes nobody; see {} status", self.context.program())
             }
@@ -279,7 +285,7 @@ impl Account<'_> {
     fn in_full(&self, member: &Member) -> Advice {
         let name = &member.name;
         let own = self.forecast.winner.clone().filter(|(winner, _)| winner == name).map(|(_, verdict)| verdict);
-        let verdict = own.or_else(|| Some(self.election.verdict(name, false)).filter(|verdict| !promotes(verdict)));
+        let verdict = own.or_else(|| Some(self.election.last_verdict(name)).filter(|verdict| !promotes(verdict)));
         match verdict.filter(|_| !self.election.vote(name).may_change()) {
             Some(verdict) => {
                 let own = advise(&verdict, name, &self.context.program());

@@ -22,6 +22,7 @@ pub mod login;
 pub(crate) mod next_start;
 pub mod overview;
 pub(crate) mod pgbouncer;
+pub(crate) mod reachability;
 pub(crate) mod reconnection;
 pub mod rejoin;
 pub(crate) mod restore;

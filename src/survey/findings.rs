@@ -3,17 +3,15 @@
 //! | function | adds | costs |
 //! |---|---|---|
 //! | [`from_cib`] | all that the CIB has | nothing |
-//! | [`for_status`] | the servers' answers, the agents' reports, the other site | a connection to each server |
+//! | [`for_status`] | the servers' answers, the agents' reports, the other site | a connection to each server, and a second to the primary |
 //! | [`for_move`] | the servers' settings, whether this node may stream from each, and its own files | two more |
 //! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, TcpStream};
-use std::time::Duration;
 
 use super::node::{Node, ONE_LOOK};
 use super::snapshot::Snapshot;
-use super::{configuration, doctor, next_start, overview, pgbouncer, site, unlogged, warnings};
+use super::{access, configuration, doctor, next_start, overview, pgbouncer, site, unlogged, warnings};
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, zones};
@@ -21,15 +19,13 @@ use crate::instance::server::connect;
 use crate::policy::address;
 use crate::policy::condition::Reasons;
 use crate::policy::findings::facts::{Facts, HeldClients, UnfinishedChange};
-use crate::policy::listening::has_wildcard_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Source};
+use crate::policy::overview::unreachable;
+use crate::policy::reachability::Reachability;
 use crate::sys::{Background, Deadline, concurrently};
 use crate::types::{HbaReport, NodeName};
-
-/// A closed port answers at once.
-const HANDSHAKE: Duration = Duration::from_millis(200);
 
 /// Completes an overview by the rest of the CIB. `program` is how pgbaton is called for this resource.
 pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
@@ -77,7 +73,7 @@ pub(crate) fn for_status(
         || concurrently(of_attributes, || site::view(snapshot, definition, of_other_site)),
         || overview::gather(snapshot, definition, deadline),
     );
-    let Reports { reasons, hba, next_starts } = reports;
+    let Reports { reasons, hba, next_starts, reachability } = reports;
     let mut facts = Facts { published, reasons, hba, next_starts, ..from_cib(&snapshot.cib, overview?, program) };
     if let Some(view) = view {
         // The site's address has rules of its own.
@@ -85,8 +81,12 @@ pub(crate) fn for_status(
         facts.sites = Some(site::with_placement(&snapshot.cib, definition, view));
     }
     facts.binds_nonlocal = facts.overview.source != Source::File && next_start::binds_nonlocal(&facts.addresses);
-    facts.closed = closed_addresses(&facts);
-    facts.forewarnings = warnings::gather(&snapshot.cib, &facts.overview, deadline);
+    facts.reachability = unreachable::current(&facts.overview, reachability);
+    facts.closed = access::closed_addresses(&facts);
+    let of_servers =
+        || concurrently(|| access::silent_ports(&facts, deadline), || access::admission(&facts.overview, share(5)));
+    ((facts.silent_ports, facts.admission), facts.forewarnings) =
+        concurrently(of_servers, || warnings::gather(&snapshot.cib, &facts.overview, deadline));
     Ok(facts)
 }
 
@@ -153,6 +153,7 @@ pub(crate) struct Reports {
     reasons: Reasons,
     pub(crate) hba: BTreeMap<NodeName, HbaReport>,
     next_starts: BTreeMap<NodeName, NextStart>,
+    reachability: Reachability,
 }
 
 /// What cannot be read counts as not published.
@@ -161,9 +162,11 @@ pub(crate) fn read_reports(source: Source, resource: &str, deadline: Deadline) -
         return Reports::default();
     }
     let cluster = &Cluster::new(resource);
-    let (reasons, of_files) =
-        concurrently(|| reports::read_reasons(cluster, deadline), || reports::read_about_files(cluster, deadline));
-    let mut all = Reports { reasons: reasons.unwrap_or_default(), ..Reports::default() };
+    let (reachability, (reasons, of_files)) = concurrently(
+        || reports::read_reachability(cluster, deadline).unwrap_or_default(),
+        || concurrently(|| reports::read_reasons(cluster, deadline), || reports::read_about_files(cluster, deadline)),
+    );
+    let mut all = Reports { reasons: reasons.unwrap_or_default(), reachability, ..Reports::default() };
     for (node, (hba, next_start)) in of_files.unwrap_or_default() {
         all.hba.extend(hba.map(|hba| (node.clone(), hba)));
         all.next_starts.insert(node, next_start);
@@ -171,26 +174,11 @@ pub(crate) fn read_reports(source: Source, resource: &str, deadline: Deadline) -
     all
 }
 
-/// Only a try tells whether a primary with a list of addresses has bound the virtual ones: they may have been on its
-/// node when it started.
-fn closed_addresses(facts: &Facts) -> Vec<IpAddr> {
-    let overview = &facts.overview;
-    let primary = overview.leader().map(|primary| &primary.name);
-    let list = primary.and_then(|node| overview.server(node)?.listens_on.as_deref());
-    let Some(list) = list else { return Vec::new() };
-    // While an address moves, its old node answers.
-    let is_in_place = |id: &String| overview.status.others.contains(&(id.clone(), primary.cloned()));
-    if !overview.definition.followers.iter().all(is_in_place) {
-        return Vec::new();
+/// [`Facts::reachability`], for a command that has only an overview.
+pub(crate) fn reachability(overview: &Overview, deadline: Deadline) -> Reachability {
+    if overview.source != Source::Live {
+        return Reachability::default();
     }
-    let is_closed = |address: &IpAddr| {
-        let connection = TcpStream::connect_timeout(&(*address, facts.port()).into(), HANDSHAKE);
-        connection.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
-    };
-    facts
-        .addresses_of_database()
-        .into_iter()
-        .filter(|address| !has_wildcard_for(list, *address))
-        .filter(is_closed)
-        .collect()
+    let published = reports::read_reachability(&Cluster::new(&overview.definition.resource), deadline);
+    unreachable::current(overview, published.unwrap_or_default())
 }

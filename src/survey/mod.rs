@@ -3,6 +3,7 @@
 //!
 //! What the readers in `instance` and `cluster` pass over on the way is a value too: [`node::Node::remarks`].
 
+mod access;
 mod configuration;
 pub mod directory;
 pub mod doctor;

@@ -12,6 +12,7 @@ use crate::policy::overview::definition::{Definition, RESTORED_ON};
 use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source};
 use crate::policy::overview::pacemaker::Status;
 use crate::policy::overview::pacemaker::{Member, Planned, Presence};
+use crate::policy::overview::silence_kind::SLOW_FILES;
 use crate::policy::overview::silence_kind::SilenceKind::{self, Unproven};
 use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::{Follow, NodeName};
@@ -173,7 +174,7 @@ pub fn ask_by(
     };
     let begun: Vec<_> = members.iter().map(begin).collect();
     let end = Deadline::after(deadline.remaining() + Duration::from_millis(200));
-    let stuck = || Err(Silence::NotAsked("this node's own files cannot be read in time".to_owned()));
+    let stuck = || Err(Silence::NotAsked(SLOW_FILES.to_owned()));
     begun.into_iter().map(|(node, answer)| (node, answer.wait(end).unwrap_or_else(stuck))).collect()
 }
 
@@ -193,7 +194,7 @@ pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Sil
     Err(Silence::NotAsked(why.to_owned()))
 }
 
-fn route(instance: &Instance, host: Option<&str>, limit: Deadline) -> Result<Route, Silence> {
+pub(super) fn route(instance: &Instance, host: Option<&str>, limit: Deadline) -> Result<Route, Silence> {
     if let Some(host) = host {
         return Ok(Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, host, limit));
     }

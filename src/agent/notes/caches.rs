@@ -7,9 +7,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::safety::Postmaster;
+use crate::policy::reachability::Unreached;
 use crate::policy::slots::keep_size::Limits;
 use crate::policy::warnings::CertificateMemory;
 use crate::sys::ms_since_boot;
+use crate::types::NodeName;
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = (Postmaster, u64);
@@ -309,6 +311,30 @@ pub(crate) struct NextStartNotes {
     pub has_mistake: bool,
     /// The text for the attribute `-about`.
     pub fields: String,
+}
+
+/// The last try of the other nodes' ports; for `reachability`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReachabilityNotes {
+    /// When the next is due.
+    pub due_ms: u64,
+    /// This instance's role at that time.
+    pub is_primary: bool,
+    pub has_upstream_failed: bool,
+    /// Each with the time of its last reply.
+    pub failed_standbys: BTreeMap<NodeName, String>,
+    pub reaches_a_standby: bool,
+    /// Until then it does not matter whether it does.
+    pub turned_down_until_ms: u64,
+    /// For the attribute `-about`.
+    pub unreached: Vec<Unreached>,
+}
+
+impl ReachabilityNotes {
+    pub(crate) fn names(&self, node: &NodeName) -> bool {
+        self.unreached.iter().any(|it| it.node == *node)
+    }
 }
 
 /// The parameters and settings that are applied; for `change::configuration`.

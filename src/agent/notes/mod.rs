@@ -15,7 +15,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub(super) use caches::{
-    ArchiveNote, HbaNotes, KeepSizeNotes, RecoveryNote, RelaunchNote, Roster, ScoreMemory, SlotNotes,
+    ArchiveNote, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote, Roster, ScoreMemory, SlotNotes,
 };
 pub(super) use safety::{NotStreamingNote, PromotionNote};
 
@@ -81,6 +81,7 @@ pub(super) struct Notes {
     pub configuration: caches::ConfigurationNotes,
     pub hba: caches::HbaNotes,
     pub next_start: caches::NextStartNotes,
+    pub reachability: caches::ReachabilityNotes,
     pub slots: caches::SlotNotes,
     pub site: site::SiteNotes,
     pub keep_size: caches::KeepSizeNotes,

@@ -8,6 +8,7 @@ pub(crate) mod follow;
 pub(crate) mod login_refused;
 pub(crate) mod pgbouncer;
 pub(crate) mod primary;
+pub(crate) mod reachability;
 pub(crate) mod rejoin;
 pub(crate) mod report;
 pub(crate) mod restored;

@@ -143,6 +143,31 @@ pub fn leave_segment_of(session: &Session, position: Lsn, deadline: Deadline) ->
     session.query(WRITE_A_RECORD, deadline).map(drop)
 }
 
+pub(crate) fn write_a_record(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
+    session.query(WRITE_A_RECORD, deadline).map(drop)
+}
+
+/// A standby that is connected over the network.
+pub(crate) struct Client {
+    pub(crate) node: NodeName,
+    pub(crate) address: String,
+    /// Where its own server listens: all nodes have the same port.
+    pub(crate) port: u16,
+    pub(crate) replied_at: String,
+}
+
+/// Those of these nodes, each by its newest connection. Needs the privileges of pg_monitor.
+pub(crate) fn clients(session: &Session, nodes: &[NodeName], deadline: Deadline) -> Result<Vec<Client>, SqlError> {
+    let sql = "select distinct on (application_name) application_name, host(client_addr) as address, reply_time, \
+        current_setting('port') as port from pg_stat_replication where replay_lsn is not null \
+        order by application_name, backend_start desc";
+    let client = |row: &Row| {
+        let node = NodeName::of_application(row.text("application_name")?, nodes)?.clone();
+        Some(Client { node, address: row.get("address")?, port: row.get("port")?, replied_at: row.get("reply_time")? })
+    };
+    Ok(session.query(sql, deadline)?.iter().filter_map(client).collect())
+}
+
 /// The processes that decode WAL for logical replication.
 ///
 /// # Errors

@@ -2,6 +2,7 @@
 
 pub mod archive;
 pub(crate) mod backlog;
+pub(crate) mod commits;
 pub mod end;
 pub mod first_segment;
 pub mod gap;

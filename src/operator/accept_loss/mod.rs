@@ -10,6 +10,7 @@ use super::context::{Context, judge_all, named, no_quorum};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused_unchanged};
 use super::options::{Options, duration};
+use super::output::complain;
 use crate::cluster::{decisions, overruling, record, scheduler, scores};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::election::scores::Scores;
@@ -17,10 +18,10 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::forecast::Election;
-use crate::policy::overview::loss::Loss;
-use crate::policy::overview::pacemaker::Planned;
+use crate::policy::overview::loss::{Loss, Survival};
+use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::sys::now;
-use crate::types::{Decision, NodeName, Score, Stored};
+use crate::types::{Decision, NodeName, Position, Score, Stored};
 use price::Price;
 
 /// How long a start, a stop or a promotion that is under way is waited for.
@@ -75,14 +76,69 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
                 return Err(refused_unchanged("a node has come or gone meanwhile, so the loss is another; look again"));
             }
             let (who, why, command) = (context.who(), arguments.reason.clone(), "accept-loss".to_owned());
-            let decision = Decision { at: now().into(), who, command, why, what: price.in_brief() };
-            decisions::add(&plan.context.snapshot.cib, &context.cluster, decision, options.deadline(5))?;
-            object["primary"] = carry_out(plan, arguments)?.as_str().into();
+            let decision = Decision { at: now().into(), who, command, why, what: price.before_promotion() };
+            plan.record(decision.clone())?;
+            let primary = carry_out(&plan, arguments);
+            if let Some((promoted, survival)) = await_survival(&accepted) {
+                let what = price.after_promotion(&promoted, survival);
+                if survival != Survival::AsAccepted {
+                    context.out.step(&what.join("; "));
+                }
+                price::correct(&mut object, survival);
+                let recorded = plan.record(Decision { what, ..decision });
+                recorded.unwrap_or_else(|error| complain(&format!("the history lacks the outcome: {error}")));
+            }
+            object["primary"] = primary?.as_str().into();
         }
         object["dry_run"] = arguments.dry_run.into();
         context.json("accept-loss", object);
         Ok(Exit::Done)
     })
+}
+
+/// The new primary, if there is one, and what has survived on it. Its first monitor puts that on record.
+fn await_survival(Plan { context, facts, loss, .. }: &Plan) -> Option<(NodeName, Survival)> {
+    let mut found = None;
+    course::follow(SETTLING, || {
+        let now = context.again()?.glance()?;
+        let Some(primary) = now.leader() else { return Ok(true) };
+        found = loss.survival(&facts.overview, &now).map(|survival| (primary.name.clone(), survival));
+        Ok(found.is_some())
+    });
+    found
+}
+
+/// For a switchover that has stopped `from`, and has found no client's commit in its WAL beyond `needed`. Returns the new
+/// primary. With synchronous commits the election may refuse nothing.
+pub(super) fn give_up_idle_wal(
+    context: &Context,
+    (from, to): (&NodeName, &NodeName),
+    needed: Position,
+    reason: Option<&str>,
+    wait: Duration,
+) -> Result<NodeName, Error> {
+    let arguments = Arguments { node: Some(to.to_string()), dry_run: false, reason: None, wait, yes: true };
+    let (mut primary, mut planned) = (None, Ok(None));
+    course::follow(wait, || {
+        let now = context.again()?.glance()?;
+        let is_serving = |it: &&Member| it.doing.is_none() && !it.has_failed && now.stopped_followers().is_empty();
+        primary = now.leader().filter(is_serving).map(|it| it.name.clone());
+        planned = Plan::make(&context.options, &arguments);
+        Ok(primary.is_some() || matches!(planned, Ok(Some(_))))
+    });
+    if let Some(primary) = primary {
+        context.out.step(&format!("{primary} is the primary"));
+        return Ok(primary);
+    }
+    let has_needed = |plan: &Plan| plan.loss.survives.timeline == needed.timeline && plan.loss.survives >= needed;
+    let Some(plan) = planned.ok().flatten().filter(has_needed) else {
+        let why = format!("taken back, so {from} starts again: {to} cannot be promoted; see pgbaton explain");
+        return Err(Exit::Attention.because(why));
+    };
+    let what = vec![format!("{from} could not be reached, and had no client's commit after {needed}")];
+    let (who, why) = (context.who(), reason.map(str::to_owned));
+    plan.record(Decision { at: now().into(), who, command: format!("switchover --to {to}"), why, what })?;
+    carry_out(&plan, &arguments)
 }
 
 /// A run that has ended before the promotion leaves its bans. Returns whether only those were left to lift.
@@ -134,7 +190,8 @@ impl Plan {
         if overview.leader().is_none_or(|it| it.has_failed) && is_busy(&context, overview)? {
             return Ok(None);
         }
-        let loss = Loss::plan(overview, &facts.published, wished.map(|it| &it.name)).map_err(refused_unchanged)?;
+        let loss = Loss::plan(overview, &facts.published, &facts.reachability, wished.map(|it| &it.name))
+            .map_err(refused_unchanged)?;
         let schedule = |scores: &Scores| {
             context.plan_of(&scheduler::supposing(&context.snapshot.cib, &context.cluster, scores, true))
         };
@@ -144,6 +201,12 @@ impl Plan {
             return Err(refused_unchanged(why));
         };
         Ok(Some(Plan { context, facts, loss, promoted }))
+    }
+
+    /// Enters the decision in the history, in place of this plan's earlier entry.
+    fn record(&self, decision: Decision) -> Result<(), Error> {
+        let Context { snapshot, cluster, options, .. } = &self.context;
+        Ok(decisions::add(&snapshot.cib, cluster, decision, options.deadline(5))?)
     }
 
     /// A stop comes alone, since only then is the final position known.
@@ -181,7 +244,7 @@ fn is_busy(context: &Context, overview: &Overview) -> Result<bool, Error> {
 
 /// Returns the primary once clients can write. A node raises some objections to itself only when it votes, so further
 /// refusals are overruled as long as they cost no more.
-fn carry_out(plan: Plan, arguments: &Arguments) -> Result<NodeName, Error> {
+fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
     let Context { options, definition, out, .. } = &plan.context;
     let (mut is_lifted, mut primary, mut awaited) = (false, None, "a promotion".to_owned());
     plan.apply().map_err(|error| Exit::Attention.because(format!("{error}; repeat the command")))?;

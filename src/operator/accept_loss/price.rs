@@ -8,10 +8,11 @@ use crate::operator::output::Tone;
 use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::Finding;
-use crate::policy::overview::loss::{Beyond, Loss};
+use crate::policy::overview::loss::{Beyond, Loss, Survival};
 use crate::policy::overview::pacemaker::Presence;
+use crate::policy::overview::unreachable::awaited_source;
 use crate::survey::overview::ask;
-use crate::types::{NodeName, Stored, SyncMode, listed, size};
+use crate::types::{NodeName, Rejoin, Stored, SyncMode, listed, size};
 
 pub(super) struct Price<'a> {
     context: &'a Context,
@@ -59,6 +60,9 @@ impl<'a> Price<'a> {
                 "given up",
                 &format!("{}; {}", self.beyond_in_words(node, *beyond), self.place(node, *beyond)),
             );
+            if let Some(command) = self.way_to_keep(node, *beyond) {
+                out.command(&format!("{:15}to keep it whole, first: ", ""), &command);
+            }
         }
         match &self.loss.covered_by {
             Some(claim) => line(
@@ -85,6 +89,7 @@ impl<'a> Price<'a> {
                 "timeline": until.map(|it| it.timeline.0),
                 "end_of_wal": until.map(|it| it.end.to_string()),
                 "bytes": until.map(|it| it.end.bytes_beyond(self.loss.survives.end)),
+                "keep_whole": self.way_to_keep(node, *beyond),
                 "text": self.beyond_in_words(node, *beyond),
             })
         };
@@ -101,9 +106,30 @@ impl<'a> Price<'a> {
         })
     }
 
-    /// For the history, which keeps 100 characters of each sentence.
-    pub(super) fn in_brief(&self) -> Vec<String> {
-        let mut all = vec![format!("{} goes on from {}", self.promoted, self.loss.survives)];
+    /// For the history, where it stays if the command does not see the promotion.
+    pub(super) fn before_promotion(&self) -> Vec<String> {
+        let mut all = vec![
+            "the command has not seen the outcome; a node that returns in time brings its WAL".to_owned(),
+            format!("the following holds only if the next promotion's FORK is not after {}", self.loss.survives.end),
+        ];
+        all.extend(self.in_brief(self.promoted));
+        all
+    }
+
+    pub(super) fn after_promotion(&self, primary: &NodeName, survival: Survival) -> Vec<String> {
+        let (fork, what) = match survival {
+            Survival::AsAccepted => return self.in_brief(primary),
+            Survival::More(fork) => {
+                (fork, "more WAL has survived than was announced; only commits after that may be lost")
+            }
+            Survival::All(fork) => (fork, "nothing was lost: the last primary returned before the promotion"),
+        };
+        vec![format!("{primary} goes on from {fork}"), what.to_owned()]
+    }
+
+    /// The history keeps 100 characters of each sentence.
+    fn in_brief(&self, primary: &NodeName) -> Vec<String> {
+        let mut all = vec![format!("{primary} goes on from {}", self.loss.survives)];
         match &self.last_commit {
             LastCommit::At(time) => all.push(format!("the last surviving commit is of {time}")),
             LastCommit::NotBefore(time, _) => all.push(format!("the last surviving commit is of {time}, or later")),
@@ -136,12 +162,18 @@ impl<'a> Price<'a> {
             return Some("upgrade pgbaton on all nodes".to_owned());
         }
         let holders = self.holders();
+        let Facts { overview, published, reachability, .. } = self.facts;
+        if let Some(node) = awaited_source(overview, published, reachability) {
+            return Some(format!("repair the network or firewall of {node}"));
+        }
         (!holders.is_empty()).then(|| format!("repair and start the instance on {}", listed(holders, " and ")))
     }
 
     /// What `status` says about those nodes, with its commands.
     fn obstacles(&self) -> Vec<Finding> {
-        let issues = judge_all(self.facts).issues(self.facts).into_iter().map(|issue| issue.finding);
+        let issues = judge_all(self.facts).issues(self.facts).into_iter();
+        // That one leads here.
+        let issues = issues.filter(|issue| issue.row.id != "unreachable").map(|issue| issue.finding);
         issues.filter(|finding| finding.nodes().iter().any(|node| self.holders().contains(&node))).collect()
     }
 
@@ -161,15 +193,15 @@ impl<'a> Price<'a> {
 
     fn beyond_in_words(&self, node: &NodeName, beyond: Beyond) -> String {
         match beyond {
-            Beyond::Until(until) => {
+            Beyond::Until(until) if until.end > self.loss.survives.end => {
                 format!(
-                    "at least {} of WAL on {node}, up to {until}",
+                    "whatever only {node} has: at least {} of WAL, up to {until}",
                     size(until.end.bytes_beyond(self.loss.survives.end))
                 )
             }
             Beyond::OwnTimeline => format!("what {node} has written since it was promoted by hand"),
             Beyond::Replaced => format!("whatever only {node} had"),
-            Beyond::Unknown => format!("whatever only {node} has, which is not known"),
+            Beyond::Until(_) | Beyond::Unknown => format!("whatever only {node} has, which is not known"),
         }
     }
 
@@ -179,8 +211,17 @@ impl<'a> Price<'a> {
             Beyond::Replaced => {
                 format!("its data is gone or being replaced, see {} kept list there", self.context.program())
             }
-            Beyond::Until(_) | Beyond::Unknown => "it stays on that disk until the node rejoins".to_owned(),
+            _ if self.way_to_keep(node, beyond).is_none() => "it stays on that disk, because of rejoin=none".to_owned(),
+            Beyond::Until(_) | Beyond::Unknown => {
+                format!("as soon as {node} starts beside the new primary, it is rewound or cloned")
+            }
         }
+    }
+
+    /// The command that keeps a node's data directory as it is. It works while that node is away, too.
+    fn way_to_keep(&self, node: &NodeName, beyond: Beyond) -> Option<String> {
+        let is_at_stake = beyond != Beyond::Replaced && self.facts.parameters.rejoin() != Ok(Rejoin::None);
+        is_at_stake.then(|| format!("crm_standby --node {node} --update on"))
     }
 
     fn warnings(&self) -> Vec<String> {
@@ -208,6 +249,18 @@ impl<'a> Price<'a> {
                 .push("under sync=strict, commits will wait for another standby; start one, or set sync=on".to_owned());
         }
         warnings
+    }
+}
+
+/// Takes out of [`Price::json`] what has not come true.
+pub(super) fn correct(object: &mut Value, survival: Survival) {
+    let (Survival::More(fork) | Survival::All(fork)) = survival else { return };
+    object["timeline"] = fork.timeline.0.into();
+    object["end_of_wal"] = fork.end.to_string().into();
+    object["last_commit_at"] = Value::Null;
+    if survival == Survival::All(fork) {
+        object["given_up"] = json!([]);
+        object["may_lose_acknowledged"] = false.into();
     }
 }
 

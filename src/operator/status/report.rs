@@ -5,6 +5,7 @@ use crate::operator::context::{Context, judge_all};
 use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
 use crate::policy::election::rules::Verdict;
+use crate::policy::findings::access::{Hindrance, hindrance};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Found;
 use crate::policy::instance_state::{Activity, InstanceState};
@@ -16,11 +17,12 @@ use crate::policy::overview::forecast::{Election, promotes};
 use crate::policy::overview::outlook::recounted;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::Scheduled;
-use crate::policy::overview::silence_kind::SilenceKind;
+use crate::policy::overview::silence_kind::{SilenceKind, is_late};
+use crate::policy::overview::unreachable::awaited_source;
 use crate::policy::site::{self, facts::View};
 use crate::policy::sync::zones::Zones;
 use crate::survey::snapshot::is_root;
-use crate::types::{Role, Timeline, listed};
+use crate::types::{NodeName, Role, Timeline, listed};
 
 pub(super) struct Report {
     pub(super) overview: Overview,
@@ -32,6 +34,13 @@ pub(super) struct Report {
     pub(super) drain: Option<Drain>,
     pub(super) sites: Option<View>,
     pub(super) zones: Option<Zones>,
+    hindrance: Option<Hindrance>,
+    /// Why a primary that has answered has not told whether it admits clients, if time has run out.
+    pub(super) late_admission: Option<String>,
+    /// The nodes whose silence proves nothing.
+    busy: Vec<NodeName>,
+    /// The node whose WAL no candidate can fetch.
+    unreached_source: Option<NodeName>,
 }
 
 impl Report {
@@ -61,7 +70,14 @@ impl Report {
             [one] => {
                 let others = overview.status.members.iter().filter(|it| *it != one && overview.is_expected(it));
                 let streaming = others.clone().filter(|member| overview.streams(member)).count();
-                let known = if others.clone().any(|member| overview.is_obscure(member)) { "are known to " } else { "" };
+                let known = if others
+                    .clone()
+                    .any(|it| overview.is_obscure(it) || (overview.is_silent(&it.name) && self.busy.contains(&it.name)))
+                {
+                    "are known to "
+                } else {
+                    ""
+                };
                 format!("{} {}, {streaming} of {} standbys {known}stream", one.name, self.standing(one), others.count())
             }
             ref all => format!("SEVERAL PRIMARIES: {}", listed(all.iter().map(|member| &member.name), ", ")),
@@ -74,8 +90,12 @@ impl Report {
             Some(Ok(_)) if self.overview.has_status() && !self.overview.status.has_quorum => {
                 "takes writes WITHOUT QUORUM"
             }
+            _ if self.hindrance == Some(Hindrance::Unreachable) => "is the primary but CANNOT BE REACHED",
             _ if self.overview.commits_wait(primary) => "is the primary but COMMITS WAIT",
+            _ if self.hindrance == Some(Hindrance::NoConnections) => "is the primary but has NO FREE CONNECTION",
+            _ if self.hindrance == Some(Hindrance::ReadOnly) => "is the primary but is READ-ONLY",
             Some(Ok(_)) => "takes writes",
+            Some(Err(_)) if self.busy.contains(&primary.name) => "is promoted, but not known to take writes",
             Some(Err(silence)) if silence.kind() == SilenceKind::Recovering => "is promoted but RECOVERS",
             Some(Err(Silence::NoAnswer(_))) => "is promoted but DOES NOT ANSWER",
             _ => "is promoted",
@@ -95,6 +115,9 @@ impl Report {
         }
         if let Some((member, doing)) = members.iter().find_map(|it| Some((it, it.doing.as_ref()?))) {
             return format!("Pacemaker is {doing} {}", member.name);
+        }
+        if let Some(node) = &self.unreached_source {
+            return format!("the last WAL of {node} cannot be fetched");
         }
         let election = Election::new(&self.overview, &self.published, &[]);
         let verdicts = election.voters.iter().map(|node| (node, election.verdict(node, false)));
@@ -209,7 +232,27 @@ pub(super) fn look(options: &Options, cleans_up: bool) -> Result<(Context, Repor
         let _ = pause::sweep(&overview.definition, overview.at, deadline);
     }
     let issues = judge_all(&facts).issues(&facts);
+    let (hindrance, busy) = (hindrance(&facts), facts.busy_nodes());
+    let has_answered = facts.overview.leader().is_some_and(|it| facts.overview.server(&it.name).is_some());
+    let late_admission = facts.admission.clone().err().filter(|why| has_answered && is_late(why));
+    let unreached_source = awaited_source(&facts.overview, &facts.published, &facts.reachability).cloned();
     let Facts { overview, published, scheduled, drain, sites, zones, .. } = facts;
     let sites = sites.map(|sites| sites.view);
-    Ok((context, Report { overview, published, issues, ignored: Vec::new(), scheduled, drain, sites, zones }))
+    Ok((
+        context,
+        Report {
+            overview,
+            published,
+            issues,
+            ignored: Vec::new(),
+            scheduled,
+            drain,
+            sites,
+            zones,
+            hindrance,
+            late_admission,
+            busy,
+            unreached_source,
+        },
+    ))
 }

@@ -116,6 +116,12 @@ fn unasked(report: &Report) -> Vec<String> {
         let verb = if matches!(silence, Silence::NotAsked(_)) { "not asked" } else { "could not be asked" };
         lines.extend(Some(format!("{nodes} {verb}: {}", silence.why())).filter(|line| !lines.contains(line)));
     }
+    lines.extend(
+        report
+            .late_admission
+            .iter()
+            .map(|why| format!("free connections and a read-only default are not checked: {why}")),
+    );
     lines.extend(report.published.unread.iter().map(|why| format!("pending restarts are not known: {why}")));
     lines
 }

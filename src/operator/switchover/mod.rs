@@ -3,6 +3,7 @@
 mod plan;
 mod progress;
 mod unfinished;
+mod unreachable;
 
 use std::time::Duration;
 
@@ -89,6 +90,15 @@ fn switch_over(options: &Options, arguments: &Arguments) -> Outcome {
         await_end_of_pause(&context);
         settled(&context)?
     };
+    if arguments.when.at.is_none() {
+        if let Some(plan) = unreachable::Plan::make(&context, arguments.to.as_deref())? {
+            let warning = plan.present(&context);
+            if !arguments.dry_run {
+                plan.carry_out(&context, arguments.yes, arguments.reason.as_deref(), arguments.wait)?;
+            }
+            return plan.conclude(&context, arguments.dry_run, &warning);
+        }
+    }
     let lifetime = arguments.lifetime.unwrap_or(LIFETIME.max(arguments.wait));
     let pausing = Pausing::of(arguments.no_pause, arguments.when.at.is_some(), arguments.dry_run);
     let mut plan = Plan::make(&context, arguments.to.as_deref(), lifetime, pausing)?;

@@ -102,7 +102,7 @@ impl Plan {
         let checks = [self.target(), Ok(format!("Pacemaker would {}, nothing else", in_words(&self.steps)))];
         let is_here = self.before.here.as_ref() == Some(&self.to);
         let untested =
-            is_here.then(|| Err(format!("whether others can reach {} is only tested from their nodes", self.to)));
+            is_here.then(|| Err(format!("whether others can log in to {} is only tested from their nodes", self.to)));
         let all: Vec<_> = checks
             .into_iter()
             .chain(untested)

@@ -17,7 +17,7 @@ use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::{is_established, is_spent};
 use crate::policy::overview::switchover::{awaited_of_standbys, lack, setback};
 use crate::policy::succession::prolonged;
-use crate::survey::overview;
+use crate::survey::{findings, overview};
 use crate::sys::{Deadline, Interrupts};
 use crate::types::{Intent, NodeName, Role, span};
 
@@ -138,7 +138,10 @@ impl Run<'_> {
             let Some((now, seen)) = self.look().filter(|_| interrupts < 2) else {
                 if interrupts > 0 { return Ok(interrupted) } else { continue }
             };
-            let setback = setback(before, &seen, to);
+            let mut setback = setback(before, &seen, to);
+            if setback.is_some() && findings::reachability(&seen, self.limit()).has_no_route(from, to) {
+                setback = Some(format!("{from} cannot connect to the port of {to} [unreachable]"));
+            }
             let can_stop = interrupts > 0 && seen.leader().is_some_and(|it| it.name == *from && it.doing.is_none());
             if setback.is_some() || can_stop || (is_established(&seen, to) && is_at_rest(&now)) {
                 return Ok(setback.or(interrupted));

@@ -8,13 +8,15 @@ use crate::cluster::upgrade as in_cib;
 use crate::instance::files::data_directory;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::{pg_upgrade, plans, prepare};
+use crate::operator::context::judge_all;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::{change, course};
-use crate::policy::findings::gate::Operation;
+use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::upgrade::checks;
 use crate::policy::upgrade::linking;
 use crate::policy::upgrade::plan::{Layout, Method, Plan};
+use crate::survey::findings;
 use crate::sys::now;
 use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, joined, stable_hash};
 
@@ -25,7 +27,9 @@ pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
 
 /// Refuses unless all nodes run their instances, and this one has the primary.
 pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
-    run.context.permit(&run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
+    let mut facts = findings::from_cib(&run.context.snapshot.cib, run.overview.clone(), run.context.program());
+    facts.reachability = findings::reachability(&run.overview, run.context.options.deadline(5));
+    gate::permit(&judge_all(&facts), &run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
     let (durable, abouts) = (&run.overview.durable, change::abouts(&run.context)?);
     for Member { name, .. } in run.left_out() {
         let has_served = abouts.get(name).is_some_and(|about| about.version.is_some());

@@ -4,7 +4,7 @@
 use super::facts::{REWIND_FUNCTIONS, get, major, silent};
 use crate::policy::findings::cures::{identifier, psql};
 use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Sheet, only_if};
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::slots::failover::FIRST_VERSION;
@@ -15,6 +15,9 @@ pub(crate) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
         match answer {
             Ok(_) => {}
             Err(Silence::NotAsked(why)) => sheet.unchecked(why),
+            Err(silence) if facts.may_be_busy(node, silence) => {
+                sheet.add(Grade::Unchecked, silent(node, silence)).about(node);
+            }
             Err(Silence::NoAnswer(why)) => {
                 sheet
                     .error(format!(
@@ -65,7 +68,7 @@ pub(crate) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
             Ok(pairs) if !pairs.contains_key("denied") => sheet.unchecked(format!("{node} does not show the rights")),
             Ok(pairs) if get(pairs, "denied").is_empty() => {}
             Ok(pairs) => denied(facts, get(pairs, "denied"), sheet),
-            Err(Silence::NoAnswer(why)) if facts.overview.server(node).is_some() => {
+            Err(silence @ Silence::NoAnswer(why)) if facts.overview.server(node).is_some() && !silence.is_late() => {
                 sheet.warn(format!("pg_rewind cannot connect to {node}: {why}; see RIGHTS in pgbaton-rejoin(7)"));
             }
             Err(silence) => sheet.unchecked(silent(node, silence)),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::facts::{Address, Configuration, Corosync, Device, Local, Run, Systemd, Unlogged};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::{Admission, Facts};
 use crate::policy::findings::row::{Applies, Check};
 use crate::policy::findings::sheet::Grade;
 use crate::policy::findings::table::TABLE;
@@ -72,6 +72,7 @@ pub(crate) fn healthy() -> Facts {
             devices: vec![device],
             ..Configuration::default()
         },
+        admission: Ok(Admission { used: 1, allowed: 97, is_read_only: false }),
         servers: answers(&settings),
         streaming,
         rewinding: answers("denied="),

@@ -7,6 +7,9 @@ use super::overruling::Overruling;
 use super::rules::{Ground, Grounds, REPLAY_TOLERANCE, Verdict, missing_bytes};
 use crate::types::{Claim, NodeName, Nodes, Position, Reach, Stored, Vote, listed};
 
+/// Why the WAL of a node that has reported its position is hidden all the same.
+pub(crate) const UNREACHED: &str = "its port cannot be reached";
+
 /// The commands by which an administrator gives up data that holds up a promotion.
 pub trait Commands {
     /// Gives up the WAL of a stopped node, up to its final position.
@@ -102,6 +105,11 @@ pub(crate) fn verdict_text(verdict: &Verdict, candidate: &NodeName) -> String {
         Verdict::DataInFork { node, theirs, ours } => format!(
             "{node} is on a timeline that no promotion by Pacemaker made, and has {} bytes before that, up to {theirs}, which \
              {candidate} lacks: it has {ours}; stop the instance on {node} and give them up",
+            theirs.end.bytes_beyond(ours.end)
+        ),
+        Verdict::Hidden { node, theirs, why, ours } if why == UNREACHED => format!(
+            "{candidate} cannot connect to {node} to fetch its WAL up to {theirs}, and has {} bytes less; repair the \
+             network or firewall of {node}, or give its data up",
             theirs.end.bytes_beyond(ours.end)
         ),
         Verdict::Hidden { node, theirs, why, ours } => format!(

@@ -7,7 +7,7 @@ use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::instance_state::Activity;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Source;
-use crate::policy::overview::loss::Loss;
+use crate::policy::overview::loss::{Loss, may_end_by_itself};
 use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::types::{Recorded, for_shell, listed};
@@ -165,7 +165,8 @@ pub(super) fn no_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let is_dead = |it: &Member| overview.is_silent(&it.name) && overview.status.is_unwatched(it.name.as_str());
     if overview.serving().is_none_or(is_dead) {
         let mut cause = "no promoted node is known to take writes".to_owned();
-        if overview.status.has_quorum && Loss::plan(overview, &facts.published, None).is_ok() {
+        let is_stuck = overview.status.has_quorum && !may_end_by_itself(overview, &facts.published);
+        if is_stuck && Loss::plan(overview, &facts.published, &facts.reachability, None).is_ok() {
             cause += &format!("; if the missing data is gone for good, {} shows its price", facts.own("accept-loss"));
         }
         sheet.error(cause).see(facts.own("explain"));

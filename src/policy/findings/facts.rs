@@ -14,9 +14,10 @@ use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::drain::Drain;
-use crate::policy::overview::facts::{Overview, Published, Source};
+use crate::policy::overview::facts::{Overview, Published, Silence, Source};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
+use crate::policy::reachability::Reachability;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
@@ -62,6 +63,10 @@ pub(crate) struct Facts {
     pub(crate) binds_nonlocal: bool,
     /// The virtual addresses at which the primary's port is closed.
     pub(crate) closed: Vec<IpAddr>,
+    /// The nodes whose server has not answered in time, and whose port does not answer this node at all.
+    pub(crate) silent_ports: Vec<NodeName>,
+    pub(crate) reachability: Reachability,
+    pub(crate) admission: Known<Admission>,
 
     // Before the primary is moved: two more connections to each server.
     /// The servers' settings and statistics.
@@ -86,6 +91,22 @@ pub(crate) struct Facts {
     pub(crate) has_softdog: bool,
     /// `None` without the parameter `pgbouncer`.
     pub(crate) poolers: Option<Poolers>,
+}
+
+/// What a new client meets on the primary.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Admission {
+    /// The connections that clients have, and how many they may have without the reserved ones.
+    pub(crate) used: u32,
+    pub(crate) allowed: u32,
+    /// Whether `default_transaction_read_only` is on for all databases and roles.
+    pub(crate) is_read_only: bool,
+}
+
+impl Admission {
+    pub(crate) fn is_full(self) -> bool {
+        self.used >= self.allowed
+    }
 }
 
 /// What a command that holds the clients of PgBouncer has put on record, each with the command that removes it.
@@ -130,6 +151,9 @@ impl Facts {
             sites: None,
             binds_nonlocal: false,
             closed: Vec::new(),
+            silent_ports: Vec::new(),
+            reachability: Reachability::default(),
+            admission: Err("the primary was not asked".to_owned()),
             servers: Answers::new(),
             streaming: Answers::new(),
             advised: Vec::new(),
@@ -188,13 +212,39 @@ impl Facts {
             return self.addresses.clone();
         }
         let lists = || self.overview.servers.iter().filter_map(|(_, it)| it.as_ref().ok()?.listens_on.as_deref());
+        // So `create` and the examples name the one that they make for PostgreSQL's clients.
+        let own = self.address_parts.iter().find(|part| part.id == format!("{}-vip", self.resource()));
+        let own = own.filter(|_| !self.has_other_use_for_addresses()).and_then(Part::ip);
         let is_used = |address: &IpAddr| {
             let text = address.to_string();
             self.is_upstream(&text)
+                || own == Some(*address)
                 || self.parameters.site_address == text
                 || lists().any(|it| is_meant_for(it, *address))
         };
         self.addresses.iter().copied().filter(is_used).collect()
+    }
+
+    /// Whether the cluster knows of PgBouncer, or of another service beside the primary.
+    pub(crate) fn has_other_use_for_addresses(&self) -> bool {
+        let is_address = |id: &String| self.all_address_parts.iter().any(|part| part.id == *id);
+        self.parameters.has_pgbouncer() || !self.overview.definition.dependents.iter().all(is_address)
+    }
+
+    /// Whether this silence may only mean that a node is busy. If the server hangs, its monitor will fail.
+    pub(crate) fn may_be_busy(&self, node: &NodeName, silence: &Silence) -> bool {
+        let status = &self.overview.status;
+        let is_monitored =
+            status.member(node.as_str()).is_some_and(|it| it.holds_its_port()) && !status.is_unwatched(node.as_str());
+        silence.is_late() && is_monitored && !self.silent_ports.contains(node)
+    }
+
+    /// The nodes that have left any question unanswered in that way.
+    pub(crate) fn busy_nodes(&self) -> Vec<NodeName> {
+        let first = self.overview.servers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
+        let later = self.servers.iter().chain(&self.streaming).chain(&self.rewinding);
+        let all = first.chain(later.filter_map(|(node, answer)| Some((node, answer.as_ref().err()?))));
+        all.filter(|(node, silence)| self.may_be_busy(node, silence)).map(|(node, _)| node.clone()).collect()
     }
 
     /// Both sites, if there are two.

@@ -13,24 +13,7 @@ use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::site::report::follows;
 use crate::policy::upgrade::progress::UPGRADE;
-use crate::types::{Promotion, Role, Score, excerpt, for_shell, size};
-
-pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    facts.require_status()?;
-    let Some(Member { name, .. }) = facts.overview.leader() else { return only_if(false) };
-    let list = facts.overview.server(name).and_then(|server| server.listens_on.as_deref()).unwrap_or_default();
-    if let Some(address) = facts.closed.first() {
-        sheet
-            .error(format!(
-                "{name} does not listen on {address}, so neither clients nor standbys reach it there: its \
-                 listen_addresses is '{}', and a server starts without the virtual address",
-                excerpt(list)
-            ))
-            .on(name)
-            .cure(cures::listen_everywhere_now(facts, name, Some(Role::Primary)));
-    }
-    Ok(())
-}
+use crate::types::{Promotion, Role, Score, for_shell, size};
 
 /// The CIB has no trace of that upgrade, so only the nodes' refusals tell of it. No cleanup helps.
 pub(super) fn upgrade_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -144,7 +127,14 @@ pub(super) fn silence(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for member in online(facts) {
         if let Some(Err(silence @ Silence::NoAnswer(why))) = facts.overview.answer(&member.name) {
             let what = if silence.kind() == SilenceKind::Recovering { "recovers" } else { "could not be asked" };
-            trouble(facts, sheet, member, format!("{} {what}: {why}", member.name));
+            let finding = trouble(facts, sheet, member, format!("{} {what}: {why}", member.name));
+            if facts.silent_ports.contains(&member.name) {
+                finding.cause += &format!("; its port {} cannot be reached from here", facts.port());
+            } else if facts.may_be_busy(&member.name, silence) {
+                finding.cause += "; no monitor has failed, so a node may just be busy";
+                finding.on = None;
+                finding.in_doctor(Grade::Unchecked).see(facts.own("status --timeout 30s"));
+            }
         }
     }
     Ok(())

@@ -11,6 +11,7 @@
 //!
 //! The rules about the setup are in [`crate::policy::doctor`].
 
+pub(crate) mod access;
 mod changes;
 mod cluster;
 pub(crate) mod cures;

@@ -8,7 +8,7 @@ use super::row::Step::{
     TakeOver, Vote,
 };
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
-use super::{changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
+use super::{access, changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
 use crate::policy::doctor::{
     corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged, zones,
 };
@@ -17,6 +17,7 @@ const CONSTRAINTS: Check = check("constraints", "no constraint left by a move or
 const FAILED_ACTIONS: Check = check("failed-actions", "no failed action");
 const FENCING: Check = check("fencing", "stonith-enabled=true");
 const HBA: Check = check("hba", "the same rules in pg_hba.conf on all nodes");
+const REACHABLE: Check = check("unreachable", "servers that the other nodes can connect to");
 const MAINTENANCE: Check = check("maintenance", "a managed resource on all nodes");
 const QUORUM: Check = check("quorum", "quorum, and no writes without it");
 const SUCCESSOR: Check = check("successor", "a primary, and a standby that may be promoted");
@@ -104,6 +105,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave, GiveUp]),
     issue("disabled", instances::restore_unknown_to_cib, "no unfinished restore, and no target-role against a primary"),
+    issue_under(REACHABLE, "unreachable", access::source).with(FirstOfNode),
     issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
@@ -114,13 +116,23 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(MAINTENANCE, "unmanaged", maintenance::of_resource).forbids(ANY_STEP),
     brief_issue("unmonitored", maintenance::of_monitor),
     // Each instance.
-    issue("not-listening", instances::not_listening, "a primary that listens on its virtual address"),
+    issue("not-listening", access::not_listening, "a primary that listens on its virtual address"),
+    issue_under(REACHABLE, "unreachable", access::primary)
+        .with(FirstOfNode)
+        .forbids(&[Restart, Promote, StandIn])
+        .unless_ignored(),
+    issue("no-connections", access::connections, "a free connection on the primary"),
+    issue("read-only", access::read_only, "a primary whose transactions may write"),
     obstacle("starting", instances::returning_primary).with(FirstOfNode),
     issue("disk-full", instances::full_disk, "no instance that has run out of space").with(FirstOfNode),
     issue("needs-clone", instances::need_of_clone, "no standby that needs a new copy").with(FirstOfNode),
     issue("rejoining", instances::rejoin, "no unfinished rewind or clone").with(FirstOfNode),
     obstacle("rebuilding", instances::rebuild).forbids(&[Clone]),
     issue("degraded", instances::hidden_trouble, "no trouble that only an agent sees").with(FirstOfNode),
+    issue_under(REACHABLE, "unreachable", access::standbys)
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, StandIn])
+        .unless_ignored(),
     issue("no-answer", instances::silence, "an answer from every server")
         .with(FirstOfNode)
         .forbids(&[TakeOver, StandIn])

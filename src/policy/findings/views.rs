@@ -77,6 +77,14 @@ impl Findings {
         self
     }
 
+    /// For a command that deals with these findings itself.
+    pub(crate) fn despite(mut self, ids: &[&str]) -> Self {
+        for found in &mut self.all {
+            found.is_ignored |= ids.contains(&found.row.id);
+        }
+        self
+    }
+
     /// What needs an administrator's attention now. Each has a command.
     pub(crate) fn issues(&self, facts: &Facts) -> Vec<Found> {
         let mut issues = Vec::new();

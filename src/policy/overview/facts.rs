@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::definition::Definition;
 use super::pacemaker::{Member, Planned, Presence, Status};
-use super::silence_kind::SilenceKind;
+use super::silence_kind::{SilenceKind, is_late};
 use crate::policy::election::ballots::Ballots;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::Scores;
@@ -68,6 +68,11 @@ impl Silence {
     /// The cause, for decisions.
     pub(crate) fn kind(&self) -> SilenceKind {
         SilenceKind::of(self.why())
+    }
+
+    /// Whether more time might have brought an answer.
+    pub(crate) fn is_late(&self) -> bool {
+        is_late(self.why())
     }
 
     /// Whether the server has rejected this node's replication role, by the server's or libpq's words.
@@ -153,10 +158,12 @@ impl Overview {
         }
     }
 
-    /// After a reload, Pacemaker shows the primary as unpromoted until it has promoted it once more.
+    /// After a reload, Pacemaker shows the primary as unpromoted until it has promoted it once more. One that a ban
+    /// has demoted gets the same score, since the others yield to it.
     fn is_reloaded_primary(&self, member: &Member) -> bool {
         member.role == Some(Role::Standby)
             && member.score >= Some(Score::ELECTED)
+            && member.unpromotable_by.is_none()
             && member.instance_state().is_some_and(|state| state.is_primary())
             && self.durable.record.as_ref().is_some_and(|record| record.primary == member.name)
     }

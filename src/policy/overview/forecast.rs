@@ -22,6 +22,7 @@ use crate::policy::election::count::{Questions, Round, verdict};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::{Scores, are_corrected, correct, pacemaker_insists};
+use crate::policy::reachability::Reachability;
 use crate::types::{Ballot, NodeName, Reach, Role, Score, SystemId, Timeline, Vote};
 
 /// Pacemaker's plan for the given promotion scores.
@@ -33,6 +34,7 @@ pub struct Election<'a> {
     overview: &'a Overview,
     witnessed: &'a BTreeMap<NodeName, Timeline>,
     ballots: Ballots,
+    reachability: Reachability,
     /// The nodes that take part.
     pub voters: Vec<NodeName>,
 }
@@ -55,7 +57,36 @@ impl<'a> Election<'a> {
         let voters: Vec<_> = members.clone().map(|member| member.name.clone()).collect();
         let votes = members.map(|it| (it.name.clone(), Ballot::Vote(voters.clone(), vote(overview, published, it))));
         let others = published.ballots.iter().filter(|(node, _)| !voters.contains(node) && !lost.contains(node));
-        Election { overview, witnessed: &published.witnessed, ballots: votes.chain(others.cloned()).collect(), voters }
+        let ballots = votes.chain(others.cloned()).collect();
+        Election { overview, witnessed: &published.witnessed, ballots, reachability: Reachability::default(), voters }
+    }
+
+    /// The same, where no WAL is fetched from a node that is out of the candidate's reach.
+    pub(crate) fn with(self, reachability: &Reachability) -> Self {
+        Election { reachability: reachability.clone(), ..self }
+    }
+
+    /// The verdict in the end, if the candidate would yield to a node that is neither promoted nor within its reach.
+    pub(crate) fn last_verdict(&self, candidate: &NodeName) -> Verdict {
+        let is_banned =
+            |node: &NodeName| self.overview.status.member(node.as_str()).is_some_and(|it| it.unpromotable_by.is_some());
+        match self.verdict(candidate, false) {
+            Verdict::Yield { to, .. } if is_banned(&to) && self.reachability.has_no_route(candidate, &to) => {
+                self.verdict(candidate, true)
+            }
+            verdict => verdict,
+        }
+    }
+
+    /// The voters that may not be promoted, and from which none that may could fetch WAL.
+    pub(crate) fn unreached_sources(&self) -> Vec<&'a NodeName> {
+        let voters =
+            self.overview.status.members.iter().filter(|it| self.voters.contains(&it.name) && it.holds_its_port());
+        let (banned, candidates): (Vec<_>, Vec<_>) = voters.partition(|it| it.unpromotable_by.is_some());
+        let is_unreached = |source: &&NodeName| {
+            !candidates.is_empty() && candidates.iter().all(|it| self.reachability.has_no_route(&it.name, source))
+        };
+        banned.into_iter().map(|it| &it.name).filter(is_unreached).collect()
     }
 
     /// The vote of a node.
@@ -78,7 +109,7 @@ impl<'a> Election<'a> {
         let (vote, durable) = (&self.vote(candidate), &self.overview.durable);
         let round = Round { candidate, vote, among: &self.voters, ballots: &self.ballots, durable, insists };
         let Ok(verdict) = verdict(round, self);
-        verdict
+        self.reachability.applied_to(verdict, candidate)
     }
 
     /// Plays the election to its end.
@@ -88,7 +119,9 @@ impl<'a> Election<'a> {
     pub fn play<E>(&self, schedule: Scheduler<'_, E>) -> Result<Forecast, E> {
         let mut scores = self.overview.scores();
         let (mut plan, mut picks) = (schedule(&scores)?, Vec::new());
-        let can_end = self.voters.iter().any(|node| promotes(&self.verdict(node, true)));
+        let unreached = self.unreached_sources();
+        let can_end =
+            self.voters.iter().filter(|node| !unreached.contains(node)).any(|node| promotes(&self.verdict(node, true)));
         // Each voter may yield twice, be excluded, and stand again.
         for _ in 0..usize::from(can_end) * 4 * self.voters.len() {
             let changes = match self.pick(&plan) {

@@ -16,6 +16,7 @@ use crate::policy::election::overruling::Overruling;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::words::verdict_text;
 use crate::policy::instance_state::Activity;
+use crate::policy::reachability::Reachability;
 use crate::types::{Ballot, Claim, Lsn, NodeName, Position, Recorded, Score, Stored, Vote, listed};
 
 /// A way to a primary, and its price.
@@ -46,6 +47,16 @@ pub(crate) enum Beyond {
     Unknown,
 }
 
+/// What an accepted loss has come to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Survival {
+    AsAccepted,
+    /// More WAL has turned up before the promotion, up to there.
+    More(Position),
+    /// That was the last primary's.
+    All(Position),
+}
+
 /// Why there is no loss to accept.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
@@ -65,27 +76,44 @@ pub(crate) enum Refusal {
     Stands(String),
     #[error("the election refuses nothing, and would promote {0}; see pgbaton explain")]
     NotRefused(NodeName),
+    #[error(
+        "{0} has the most WAL and may not be promoted, so another node is to fetch that; if this keeps failing, lift the \
+        ban, or stop that instance and repeat the command: crm_standby --node {0} --update on"
+    )]
+    ToBeFetched(NodeName),
 }
 
 impl Loss {
     /// `wished` is the node whose data is to be kept; by default the one with the most WAL on the cluster's timelines.
-    pub(crate) fn plan(before: &Overview, published: &Published, wished: Option<&NodeName>) -> Result<Self, Refusal> {
+    pub(crate) fn plan(
+        before: &Overview,
+        published: &Published,
+        reachability: &Reachability,
+        wished: Option<&NodeName>,
+    ) -> Result<Self, Refusal> {
         let writer = before.primaries().first().map(|member| &member.name).or(outlook::outsider(before));
         if let Some(node) = writer {
             return Err(Refusal::Writes(node.clone()));
         }
         let published = with_forks(before, published);
-        match Self::by_election(before, &published, wished) {
+        match Self::by_election(before, &published, reachability, wished) {
             // Then elections are being held, so the votes are recent, and may know more than the servers say.
-            Err(Refusal::NotRefused(_)) => Self::by_election(&without_damaged(before, &published), &published, wished),
+            Err(Refusal::NotRefused(_) | Refusal::ToBeFetched(_)) => {
+                Self::by_election(&without_damaged(before, &published), &published, reachability, wished)
+            }
             planned => planned,
         }
     }
 
-    fn by_election(before: &Overview, published: &Published, wished: Option<&NodeName>) -> Result<Self, Refusal> {
+    fn by_election(
+        before: &Overview,
+        published: &Published,
+        reachability: &Reachability,
+        wished: Option<&NodeName>,
+    ) -> Result<Self, Refusal> {
         let (mut now, mut refusals) = ((before.clone(), published.clone()), Vec::<(String, Overruling)>::new());
         let (source, survives) = loop {
-            let election = Election::new(&now.0, &now.1, &[]);
+            let election = Election::new(&now.0, &now.1, &[]).with(reachability);
             let (candidate, verdict) = best_verdict(&election, wished)?;
             if let Some(reach) = election.vote(&candidate).reach().filter(|_| promotes(&verdict)) {
                 break match verdict {
@@ -108,7 +136,8 @@ impl Loss {
             refusals.push((words, overruling));
         };
         if refusals.is_empty() {
-            return Err(Refusal::NotRefused(source));
+            let is_banned = before.status.member(source.as_str()).is_some_and(|it| it.unpromotable_by.is_some());
+            return Err(if is_banned { Refusal::ToBeFetched(source) } else { Refusal::NotRefused(source) });
         }
         for member in now.0.status.members.iter_mut().filter(|member| member.name == source) {
             member.score = Some(Score::ELECTED);
@@ -121,6 +150,33 @@ impl Loss {
 
     pub(crate) fn overrulings(&self) -> impl Iterator<Item = &Overruling> {
         self.refusals.iter().map(|(_, overruling)| overruling)
+    }
+
+    /// What has survived, by where the new primary's timeline begins. `None` until that is on record.
+    pub(crate) fn survival(&self, before: &Overview, now: &Overview) -> Option<Survival> {
+        let (earlier, record) = (before.durable.record.as_ref(), now.durable.record.as_ref()?);
+        if earlier == Some(record) || now.leader()?.name != record.primary {
+            return None;
+        }
+        let end = record.history.last().begin;
+        let fork = Position { timeline: record.history.timeline_at(end), end };
+        if fork <= self.survives {
+            return Some(Survival::AsAccepted);
+        }
+        let last_primary = earlier.map(|it| &it.primary);
+        let has_all = |(node, beyond): &(NodeName, Beyond)| {
+            // If no other node could bring that WAL, this one has voted, and the election has kept all of it.
+            let is_back = now.status.member(node.as_str()).is_some_and(|it| it.role.is_some());
+            let was_fetched = is_back && self.given_up.len() == 1 && before.durable.has_final_position(node);
+            let has_brought_it = match beyond {
+                Beyond::Until(until) => *until <= fork && (*node == record.primary || was_fetched),
+                Beyond::Unknown => *node == record.primary,
+                Beyond::OwnTimeline | Beyond::Replaced => false,
+            };
+            last_primary == Some(node) && has_brought_it
+        };
+        let has_fork = self.given_up.iter().any(|(_, beyond)| *beyond == Beyond::OwnTimeline);
+        Some(if self.given_up.iter().any(has_all) && !has_fork { Survival::All(fork) } else { Survival::More(fork) })
     }
 
     /// Whether consent to `accepted` covers this: no less survives, and no node has returned that could help.
@@ -157,13 +213,17 @@ impl Loss {
                 left.push((node.clone(), *until));
             }
         }
+        let last_primary = durable.record.as_ref().map(|record| &record.primary);
+        let written = known_end_of_last_primary(before, &election, &left);
         let beyond = |member: &Member| {
             let stopped_at = left.iter().filter(|(node, _)| *node == member.name).map(|(_, at)| end_after(*at)).max();
             let vote = election.vote(&member.name);
-            match (&vote, vote.at_least().max(stopped_at)) {
+            let written = written.filter(|_| last_primary == Some(&member.name) && vote != Vote::Void);
+            let confirmed = durable.confirmed.get(&member.name).copied();
+            match (&vote, vote.at_least().max(stopped_at).max(confirmed).max(written)) {
                 (Vote::Fork(_), _) => Some(Beyond::OwnTimeline),
                 _ if leaves_timelines => Some(Beyond::Unknown),
-                (Vote::At(_), _) => None,
+                (Vote::At(reach), _) => (reach.position > self.survives).then_some(Beyond::Until(reach.position)),
                 (_, Some(until)) if until > self.survives => Some(Beyond::Until(until)),
                 (Vote::Void, _) => Some(Beyond::Replaced),
                 _ => Some(Beyond::Unknown),
@@ -191,20 +251,50 @@ impl Loss {
     }
 }
 
+/// The last primary has written whatever any node has of its timeline, and what it has disqualified one for lacking.
+fn known_end_of_last_primary(
+    overview: &Overview,
+    election: &Election<'_>,
+    left: &[(NodeName, Position)],
+) -> Option<Position> {
+    let last = overview.durable.record.as_ref()?.history.last();
+    let mut known = vec![Position { timeline: last.timeline, end: last.begin }];
+    known.extend(overview.durable.lacks.values().filter_map(|lacks| lacks.from));
+    known.extend(left.iter().map(|(_, at)| end_after(*at)));
+    known.extend(election.voters.iter().filter_map(|node| election.vote(node).at_least()));
+    known.into_iter().filter(|position| position.timeline == last.timeline).max()
+}
+
+/// Whether a refusal may end without anybody's help: Pacemaker is at work, or an instance has yet to tell its position.
+pub(crate) fn may_end_by_itself(overview: &Overview, published: &Published) -> bool {
+    let is_on_its_way = |it: &Member| match it.presence {
+        Presence::Unclean | Presence::Pending => true,
+        Presence::Offline | Presence::Unknown => false,
+        Presence::Online if it.role.is_some() => it.doing.is_some() || it.has_failed,
+        Presence::Online => {
+            overview.is_expected(it) && !(it.in_standby_mode || it.is_given_up || it.banned_by.is_some())
+        }
+    };
+    let has_yet_to_vote = |node: &NodeName| vote_of(node, &published.ballots) == Vote::Silent;
+    overview.status.members.iter().any(is_on_its_way)
+        || Election::new(overview, published, &[]).unknown().into_iter().any(has_yet_to_vote)
+}
+
 fn best_verdict(election: &Election<'_>, wished: Option<&NodeName>) -> Result<(NodeName, Verdict), Refusal> {
     let rank = |node: &&NodeName| match election.vote(node) {
         Vote::At(reach) => Some((Some(reach.position), Reverse((*node).clone()))),
         Vote::Fork(_) => Some((None, Reverse((*node).clone()))),
         Vote::Unknown { .. } | Vote::Incomplete { .. } | Vote::Primary | Vote::Silent | Vote::Void => None,
     };
-    let best = election.voters.iter().filter(|node| rank(node).is_some()).max_by_key(rank);
+    let unreached = election.unreached_sources();
+    let best = election.voters.iter().filter(|node| rank(node).is_some() && !unreached.contains(node)).max_by_key(rank);
     let candidate = match (wished, best) {
         (Some(node), _) if !election.voters.contains(node) => return Err(Refusal::NoVoter(node.clone())),
         (Some(node), _) | (None, Some(node)) => node,
         (None, None) if election.unknown().is_empty() => return Err(Refusal::NoInstance),
         (None, None) => return Err(Refusal::UnknownPosition(listed(election.unknown(), ", "))),
     };
-    Ok(match (election.vote(candidate), election.verdict(candidate, false)) {
+    Ok(match (election.vote(candidate), election.last_verdict(candidate)) {
         (Vote::Fork(until), _) => (candidate.clone(), Verdict::Barred { objection: Objection::MadeByHand { until } }),
         (_, Verdict::Yield { to, .. }) if wished.is_none() => (to.clone(), election.verdict(&to, false)),
         (_, verdict) => (candidate.clone(), verdict),
@@ -277,6 +367,7 @@ mod tests {
     use crate::policy::election::candidacy::Disqualification;
     use crate::policy::overview::facts::Silence;
     use crate::policy::overview::sample::{Change, changed, node, server, stop, two_of_three};
+    use crate::policy::reachability::Unreached;
     use crate::types::{Newer, Role, Timeline};
 
     fn at(bytes: u64) -> Position {
@@ -293,7 +384,7 @@ mod tests {
     }
 
     fn plan(changes: &[Change]) -> Result<Loss, Refusal> {
-        Loss::plan(&without_primary(changes), &Published::default(), None)
+        Loss::plan(&without_primary(changes), &Published::default(), &Reachability::default(), None)
     }
 
     fn steps(loss: &Loss) -> Vec<Overruling> {
@@ -334,7 +425,7 @@ mod tests {
 
     #[test]
     fn there_is_nothing_to_accept_beside_a_primary_or_without_a_refusal() {
-        let beside = Loss::plan(&changed(&[disqualify]), &Published::default(), None);
+        let beside = Loss::plan(&changed(&[disqualify]), &Published::default(), &Reachability::default(), None);
         assert_eq!(beside.unwrap_err(), Refusal::Writes(node("srv1")));
         assert_eq!(plan(&[]).unwrap_err(), Refusal::NotRefused(node("srv3")));
         assert!(matches!(plan(&[|it| it.durable.in_maintenance.push(node("srv1"))]), Err(Refusal::Stands(_))));
@@ -342,7 +433,9 @@ mod tests {
 
     #[test]
     fn a_node_with_less_wal_cannot_be_wished_for() {
-        let refused = Loss::plan(&without_primary(&[]), &Published::default(), Some(&node("srv2"))).unwrap_err();
+        let refused =
+            Loss::plan(&without_primary(&[]), &Published::default(), &Reachability::default(), Some(&node("srv2")))
+                .unwrap_err();
         assert!(refused.to_string().contains("srv3 has 0/40000064"), "{refused}");
     }
 
@@ -352,7 +445,7 @@ mod tests {
         let vote = Vote::Unknown { why: String::new(), at_least: Some(at(100)) };
         let published =
             Published { ballots: vec![(node("srv3"), Ballot::Vote(Vec::new(), vote))], ..Published::default() };
-        let loss = Loss::plan(&overview, &published, None).unwrap();
+        let loss = Loss::plan(&overview, &published, &Reachability::default(), None).unwrap();
         assert_eq!(steps(&loss), [Overruling::Stop(node("srv3"), at(100)), Overruling::GiveUp(node("srv3"), at(99))]);
         assert_eq!((loss.source, loss.survives), (node("srv2"), at(0)));
     }
@@ -363,10 +456,11 @@ mod tests {
             server(it, 1).position.timeline = Timeline(9);
             it.status.members[2].state = Some("not to be promoted".to_owned());
         }]);
-        let usual = Loss::plan(&overview, &Published::default(), None).unwrap();
+        let usual = Loss::plan(&overview, &Published::default(), &Reachability::default(), None).unwrap();
         assert_eq!(usual.source, node("srv2"));
         assert!(usual.given_up.contains(&(node("srv3"), Beyond::OwnTimeline)));
-        let wished = Loss::plan(&overview, &Published::default(), Some(&node("srv3"))).unwrap();
+        let wished =
+            Loss::plan(&overview, &Published::default(), &Reachability::default(), Some(&node("srv3"))).unwrap();
         assert_eq!(steps(&wished), [Overruling::Remove(Stored::Record), Overruling::Reinstate(node("srv3"))]);
         assert_eq!(wished.given_up, ["srv1", "srv2"].map(|name| (node(name), Beyond::Unknown)));
         assert!(!wished.is_within(&usual) && !usual.is_within(&wished));
@@ -384,6 +478,55 @@ mod tests {
     fn the_wal_of_a_node_under_a_ban_is_named() {
         let loss = plan(&[stopped_with_more, |it| it.status.members[0].banned_by = Some("avoids".to_owned())]).unwrap();
         assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(901)))]);
+    }
+
+    #[test]
+    fn the_amount_is_the_furthest_position_that_anything_on_record_names() {
+        let further: Change = |it| it.durable.lacks.values_mut().for_each(|lacks| lacks.from = Some(at(55 << 20)));
+        let loss = plan(&[disqualify, further, stopped_with_more]).unwrap();
+        assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(55 << 20)))]);
+    }
+
+    #[test]
+    fn wal_that_cannot_be_fetched_can_be_given_up() {
+        let overview = changed(&[|it| {
+            (server(it, 0).role, server(it, 0).position) = (Role::Standby, at(900));
+            (it.status.members[0].role, it.status.members[0].unpromotable_by) =
+                (Some(Role::Standby), Some("ban".into()));
+        }]);
+        let plan = |has_other_route| {
+            let failure = Unreached { node: node("srv1"), is_cut_off: true, has_other_route };
+            let reachability = Reachability(["srv2", "srv3"].map(|it| (node(it), vec![failure.clone()])).into());
+            Loss::plan(&overview, &Published::default(), &reachability, None)
+        };
+        assert_eq!(plan(true).unwrap_err(), Refusal::ToBeFetched(node("srv1")));
+        let loss = plan(false).unwrap();
+        assert_eq!(steps(&loss), [Overruling::Stop(node("srv1"), at(900)), Overruling::GiveUp(node("srv1"), at(899))]);
+        assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(900)))]);
+    }
+
+    #[test]
+    fn a_failover_under_way_is_no_occasion_to_accept_a_loss() {
+        let may_end = |change| may_end_by_itself(&without_primary(&[stopped_with_more, change]), &Published::default());
+        assert!(!may_end(|_| {}));
+        assert!(may_end(|it| it.status.members[0].presence = Presence::Unclean));
+        assert!(may_end(|it| it.status.members[0].presence = Presence::Online));
+        assert!(may_end(|it| it.status.members[1].doing = Some("promoting".to_owned())));
+        assert!(may_end(|it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))));
+    }
+
+    #[test]
+    fn the_new_timeline_tells_what_has_survived() {
+        let (before, loss) = (without_primary(&[stopped_with_more]), plan(&[stopped_with_more]).unwrap());
+        let survival = |last: &str| {
+            let mut now = changed(&[]);
+            now.durable.record = format!("7 srv1 1@0/0 8@0/5000148{last}").parse().ok();
+            loss.survival(&before, &now)
+        };
+        assert_eq!(survival(""), None);
+        assert_eq!(survival(" 9@0/40000064"), Some(Survival::AsAccepted));
+        assert_eq!(survival(" 9@0/40000100"), Some(Survival::More(at(256))));
+        assert_eq!(survival(" 9@0/40000400"), Some(Survival::All(at(1024))));
     }
 
     #[test]

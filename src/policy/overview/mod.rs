@@ -16,6 +16,7 @@ pub(crate) mod sample;
 pub(crate) mod schedule;
 pub(crate) mod silence_kind;
 pub mod switchover;
+pub(crate) mod unreachable;
 
 // The paths of earlier releases.
 #[doc(hidden)]

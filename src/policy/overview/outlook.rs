@@ -6,6 +6,7 @@ use super::forecast::{Election, Forecast};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
 use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::reachability::Reachability;
 use crate::types::{NodeName, Score, Vote, size};
 
 /// Whether quorum outlasts the loss; Pacemaker's simulation does not work that out. `spare` is how many votes Corosync
@@ -56,6 +57,24 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
         doubts.push("while clients write, whichever standby has received most at that instant wins".to_owned());
     }
     doubts
+}
+
+/// What is known to stand in the way of the forecast's winner.
+pub(crate) fn doubt_about_winner(
+    overview: &Overview,
+    forecast: &Forecast,
+    reachability: &Reachability,
+) -> Option<String> {
+    let (winner, verdict) = forecast.winner.as_ref()?;
+    let has_failed =
+        overview.status.failures.iter().any(|it| it.action == "promote" && it.resource == overview.definition.resource);
+    if let Verdict::CatchUp { from, .. } = verdict {
+        if has_failed || overview.is_silent(from) {
+            return Some(format!("the fetch from {from} may fail; see \"If the fetch fails\" in pgbaton-election(7)"));
+        }
+    }
+    let witness = reachability.0.keys().find(|node| reachability.has_no_route(node, winner))?;
+    Some(format!("{witness} cannot connect to the port of {winner}, so clients and standbys may not either"))
 }
 
 /// What Pacemaker would be surprised by on this node, if it managed the instance again.
@@ -181,7 +200,7 @@ pub fn commits(overview: &Overview, primary: &NodeName, lost: &[NodeName]) -> Op
 pub fn verdict_in_brief(election: &Election<'_>, forecast: &Forecast, member: &Member) -> String {
     let name = &member.name;
     let winner = forecast.winner.as_ref().map(|(winner, _)| winner);
-    match (election.verdict(name, false), &member.unpromotable_by) {
+    match (election.last_verdict(name), &member.unpromotable_by) {
         _ if winner == Some(name) => "promoted".to_owned(),
         _ if member.presence != Presence::Online => member.presence.to_string(),
         _ if member.role.is_none() => "stopped".to_owned(),

@@ -13,6 +13,17 @@ pub(crate) const NO_ANSWER_WITHIN: &str = "no answer within";
 /// How it begins when this node could not put the question, or not in time for a fair answer.
 pub(crate) const THIS_NODE: &str = "this node";
 
+/// How it begins in the second case.
+pub(crate) const HAD_ONLY: &str = "this node had only";
+
+/// The complaint when the question was still being prepared at the deadline.
+pub(crate) const SLOW_FILES: &str = "this node's own files cannot be read in time";
+
+/// Whether more time might have brought an answer.
+pub(crate) fn is_late(complaint: &str) -> bool {
+    SilenceKind::of(complaint) == SilenceKind::Timeout || complaint.starts_with(HAD_ONLY) || complaint == SLOW_FILES
+}
+
 /// From `ProcessStartupPacket` in postmaster.c.
 const RECOVERING: [&str; 3] = [
     "the database system is starting up",

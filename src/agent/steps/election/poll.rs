@@ -12,6 +12,7 @@
 use super::{unmonitored, voter};
 use crate::agent::context::Context;
 use crate::agent::notes::Notes;
+use crate::cluster::reports::read_reachability;
 use crate::cluster::tally::{self, Tally};
 use crate::cluster::{members, scores, state};
 use crate::parameters::Parameters;
@@ -81,8 +82,12 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
     if own != *candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
         return Ok(());
     }
-    if pacemaker_insists(&verdict, candidate, picked, &scores) {
+    if pacemaker_insists(&verdict, candidate, picked, &scores) || yields_in_vain(cx, &verdict, candidate) {
         verdict = judge_and_note_voters(cx, Round { insists: true, ..round })?;
+    }
+    // A promotion whose fetch fails would have the candidate restarted, again and again.
+    if matches!(verdict, Verdict::CatchUp { .. }) {
+        verdict = read_reachability(cx.cluster(), cx.deadline()).unwrap_or_default().applied_to(verdict, candidate);
     }
     if matches!(verdict, Verdict::Promote(_) | Verdict::CatchUp { .. }) {
         return carry_out(cx, &verdict, candidate, &scores);
@@ -94,6 +99,14 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
     }
     carry_out(cx, &verdict, candidate, &scores)?;
     tally::mark_counted(cx.cluster(), &new, cx.deadline()).map_err(Failure::of)
+}
+
+/// Whether the scores prefer the better node already, and the candidate cannot connect to that. Writing them again would
+/// not hold the promotion up.
+fn yields_in_vain(cx: &Context, verdict: &Verdict, candidate: &NodeName) -> bool {
+    let Verdict::Yield { to, .. } = verdict else { return false };
+    let reachability = read_reachability(cx.cluster(), cx.deadline()).unwrap_or_default();
+    reachability.has_no_route(candidate, to) && are_corrected(&scores_before(cx), candidate, verdict)
 }
 
 /// Marks this node's vote as new, and reads all votes.

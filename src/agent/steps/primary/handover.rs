@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use super::{origin, scoring};
 use crate::agent::context::Context;
+use crate::agent::steps::reachability;
 use crate::agent::steps::slots::keep_size;
-use crate::cluster::members;
+use crate::cluster::{members, scores};
 use crate::instance::process::progress;
 use crate::instance::server::{connect, observe, standbys};
 use crate::instance::{Session, SqlError};
@@ -16,7 +17,7 @@ use crate::policy::lifecycle::demote::{
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::timeline::QUESTIONS;
 use crate::sys::Pace;
-use crate::types::{NodeName, Role, State};
+use crate::types::{NodeName, Role, Score, State};
 
 /// The time limit for the quorum query.
 const LOOK: Duration = Duration::from_secs(1);
@@ -71,8 +72,23 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
     }
     if let Some(successor) = successor.filter(|_| in_service) {
         await_connection_of(cx, successor, &session);
+        let is_unreachable = reachability::examine_successor(cx, &session, successor);
+        if is_unreachable {
+            turn_down(cx, successor);
+            return None;
+        }
     }
     next
+}
+
+/// A changed score makes Pacemaker plan again before it demotes this primary.
+fn turn_down(cx: &Context, successor: &NodeName) {
+    log::warn!("{successor} is not to take over, because this node could not follow it");
+    cx.notes.change(|notes| notes.scoring.scores = None);
+    match scores::write(cx.cluster(), &[(successor.clone(), Some(Score::NEVER))], cx.deadline()) {
+        Ok(()) => _ = scores::let_pacemaker_notice(cx.cluster(), &[(successor.clone(), Score::NEVER)], cx.deadline()),
+        Err(error) => log::warn!("cannot take the promotion score from {successor}: {error}"),
+    }
 }
 
 /// Runs a checkpoint, and a second one after a long one. A failure is a warning.

@@ -7,6 +7,7 @@ use super::disqualifications::{self, Look, away_for};
 use super::publication;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notes, ScoreMemory};
+use crate::agent::steps::reachability;
 use crate::agent::steps::server::takeover;
 use crate::cluster::{ClusterError, members, scores};
 use crate::instance::process::progress;
@@ -166,7 +167,8 @@ fn judge_by(
     });
     let at = Some(position_of(sending));
     let look = Look { own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
-    let (disqualifications, barred) = disqualifications::plan_changes(cx, &look, notes);
+    let (disqualifications, mut barred) = disqualifications::plan_changes(cx, &look, notes);
+    barred.extend(reachability::without_score(&notes.reachability));
     let (connected_now, end) = (&connected, sending.end);
     let view =
         View { own, end, connected: connected_now, scores: &scores, missing_for: &away_for, maxlag, barred: &barred };

@@ -24,12 +24,13 @@ pub(crate) fn doctor_accepts_what_create_makes(lab: &Lab) -> Verdict {
     assert_says(&lab.expect(node, "pgbaton doctor --ignore nonsense", &[64])?, &["no check 'nonsense'"])?;
 
     let watched = lab.expect(node, &format!("{} {DOCTOR}", lab.as_haclient(node)?), &[0])?;
-    assert_says(&watched, &["that needs root (versions,", "Corosync cannot be asked here"])?;
+    assert_says(&watched, &["that needs root (no-connections, read-only, versions,", "Corosync cannot be asked here"])?;
     let saved = format!("cibadmin --query >/tmp/saved.xml && pgbaton {DOCTOR} --cib /tmp/saved.xml");
     assert_says(
         &lab.expect(node, &saved, &[0])?,
         &[
-            "not checked the CIB is from a file (settings, hba, next-start, standby-shut-out, pending-restart,",
+            "not checked the CIB is from a file (unreachable, no-connections, read-only, settings, hba, next-start,",
+            " standby-shut-out, pending-restart,",
             " versions,",
         ],
     )
@@ -51,7 +52,10 @@ fn obstacles(lab: &Lab, node: &str) -> Verdict {
 pub(crate) fn doctor_in_a_failing_cluster(lab: &Lab) -> Verdict {
     let (node, others) = (&lab.primary()?, lab.standbys()?);
     let hidden = format!("unshare -m sh -c 'mount -t tmpfs none /usr/lib/postgresql && pgbaton {DOCTOR}'");
-    assert_says(&lab.expect(node, &hidden, &[0])?, &["note links", "not checked no psql here (versions,"])?;
+    assert_says(
+        &lab.expect(node, &hidden, &[0])?,
+        &["note links", "not checked no psql here (no-connections, read-only, versions,"],
+    )?;
 
     lab.set_property("maintenance-mode", "true")?;
     lab.wait_until_idle()?;

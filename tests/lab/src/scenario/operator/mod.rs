@@ -1,6 +1,7 @@
 //! The administrator's commands.
 
 pub(super) mod accept_loss;
+pub(super) mod access;
 pub(super) mod backups;
 pub(super) mod bad_input;
 pub(super) mod broken;

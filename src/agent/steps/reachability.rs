@@ -1,0 +1,157 @@
+//! Tries the ports of the other nodes' servers, as [`crate::policy::reachability`] describes. Nothing here fails an action.
+//!
+//! An election may be waiting for this monitor, so the first try is brief, and asks the cluster nothing.
+
+use super::change::about;
+use crate::agent::context::Context;
+use crate::agent::notes::ReachabilityNotes;
+use crate::cluster::members;
+use crate::instance::Session;
+use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
+use crate::instance::server::{standbys, upstream};
+use crate::policy::follow::address;
+use crate::policy::reachability::Unreached;
+use crate::sys::{Deadline, concurrently, each_concurrently, ms_since_boot};
+use crate::types::{Conninfo, NodeName, Role};
+
+/// How often the ports are tried, in milliseconds: by each monitor of a standby.
+const TRIED_MS: u64 = 9_000;
+
+/// How long a successor that was turned down stays without a score in any case, so that its switchover is taken back.
+const TURNED_DOWN_MS: u64 = 20_000;
+
+/// A step of each monitor.
+pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
+    let (before, now) = (cx.notes.load().reachability, ms_since_boot());
+    let is_primary = role == Role::Primary;
+    let is_due = now >= before.due_ms || before.is_primary != is_primary;
+    if !is_due || cx.deadline().remaining() < PATIENT * 4 {
+        return;
+    }
+    let found = match session {
+        Some(session) if is_primary => try_standbys(cx, session, &before),
+        Some(session) => try_upstream(cx, session, &before),
+        None => None,
+    };
+    publish(cx, ReachabilityNotes { due_ms: now + TRIED_MS, is_primary, ..found.unwrap_or_default() });
+}
+
+/// The standbys that this primary gives no promotion score.
+pub(crate) fn without_score(notes: &ReachabilityNotes) -> impl Iterator<Item = NodeName> {
+    let applies = notes.is_primary && (notes.reaches_a_standby || ms_since_boot() < notes.turned_down_until_ms);
+    notes.unreached.iter().filter(move |_| applies).map(|it| it.node.clone())
+}
+
+/// Before a handover: the last monitor may be older than a firewall's new rule. Returns whether the successor is to lose
+/// its score.
+pub(crate) fn examine_successor(cx: &Context, session: &Session, successor: &NodeName) -> bool {
+    let before = cx.notes.load().reachability;
+    let Some(first) = try_standbys(cx, session, &before) else { return false };
+    if !first.failed_standbys.contains_key(successor) {
+        return false;
+    }
+    // A standby that is alive replies to new WAL.
+    let _ = standbys::write_a_record(session, limit(cx));
+    std::thread::sleep(PATIENT);
+    let Some(mut second) = try_standbys(cx, session, &first) else { return false };
+    if !before.names(successor) {
+        second.turned_down_until_ms = ms_since_boot() + TURNED_DOWN_MS;
+    }
+    let is_turned_down = without_score(&second).any(|node| node == *successor);
+    publish(cx, second);
+    is_turned_down
+}
+
+/// The sender of a lost node lingers, so a second failure counts only if the standby has replied since the first.
+fn try_standbys(cx: &Context, session: &Session, before: &ReachabilityNotes) -> Option<ReachabilityNotes> {
+    let nodes: Vec<NodeName> = cx.notes.load().scoring.followers.iter().filter_map(|it| it.parse().ok()).collect();
+    let clients = standbys::clients(session, &nodes, limit(cx)).ok()?;
+    let answers = each_concurrently(&clients, |it| is_accepted(&it.address, it.port, BRIEF));
+    let mut found =
+        ReachabilityNotes { is_primary: true, turned_down_until_ms: before.turned_down_until_ms, ..Default::default() };
+    let mut suspects = Vec::new();
+    for (client, answer) in clients.iter().zip(answers) {
+        if answer == Some(true) {
+            found.reaches_a_standby = true;
+            continue;
+        }
+        let has_replied = before.failed_standbys.get(&client.node).is_some_and(|then| *then != client.replied_at);
+        if has_replied || (before.is_primary && before.names(&client.node)) {
+            suspects.push(client.node.clone());
+        }
+        found.failed_standbys.insert(client.node.clone(), client.replied_at.clone());
+    }
+    // A server need not listen on the address that its own connections come from.
+    for node in unreached_among(cx, &suspects, clients.first()?.port) {
+        found.unreached.push(Unreached { node, is_cut_off: false, has_other_route: false });
+    }
+    Some(found)
+}
+
+/// A `primary_conninfo` with another port, or one that leads to the other site, says nothing about these nodes.
+fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> Option<ReachabilityNotes> {
+    let settings = session.settings(&["primary_conninfo", "port"], limit(cx)).ok()?;
+    let conninfo: Conninfo = settings.get("primary_conninfo")?.parse().ok()?;
+    let port = settings.get("port")?;
+    if conninfo.get("port").unwrap_or("5432").split(',').any(|it| it != port) || cx.primaries().other_site().is_some() {
+        return None;
+    }
+    let port = port.parse().ok()?;
+    let hosts: Vec<_> = conninfo.get("hostaddr").or(conninfo.get("host"))?.split(',').collect();
+    let fails = |patience| {
+        let answers = each_concurrently(&hosts, |host| is_accepted(host, port, patience));
+        answers.iter().all(|answer| *answer == Some(false))
+    };
+    let mut found = ReachabilityNotes { has_upstream_failed: fails(BRIEF), ..Default::default() };
+    if !(found.has_upstream_failed && before.has_upstream_failed) {
+        return Some(found);
+    }
+
+    let is_cut_off = !upstream::following(session, None, limit(cx)).ok()?.streams;
+    let promoted = members::promoted(cx.cluster(), limit(cx)).ok()?;
+    if let [primary] = &promoted[..] {
+        let (fails_again, unreached) = concurrently(|| fails(PATIENT), || unreached_among(cx, &promoted, port));
+        if fails_again {
+            found.unreached.push(Unreached {
+                node: primary.clone(),
+                is_cut_off,
+                has_other_route: unreached.is_empty(),
+            });
+        }
+    } else {
+        let own = cx.node.name().ok()?;
+        let mut others = members::standbys(cx.cluster(), limit(cx)).ok()?;
+        others.retain(|node| *node != own);
+        for node in unreached_among(cx, &others, port) {
+            found.unreached.push(Unreached { node, is_cut_off, has_other_route: false });
+        }
+    }
+    Some(found)
+}
+
+/// Tries the addresses from which a candidate would fetch WAL.
+fn unreached_among(cx: &Context, nodes: &[NodeName], port: u16) -> Vec<NodeName> {
+    if nodes.is_empty() {
+        return Vec::new();
+    }
+    let Ok(addresses) = members::addresses(cx.cluster(), limit(cx)) else { return Vec::new() };
+    let answers = each_concurrently(nodes, |node| is_accepted(address(node, &addresses.of_nodes), port, PATIENT));
+    nodes.iter().zip(answers).filter(|(_, answer)| *answer == Some(false)).map(|(node, _)| node.clone()).collect()
+}
+
+fn publish(cx: &Context, found: ReachabilityNotes) {
+    let before = cx.notes.load().reachability;
+    for Unreached { node, .. } in found.unreached.iter().filter(|it| !before.names(&it.node)) {
+        log::warn!("this node cannot connect to PostgreSQL's port on {node}; check that node's network and firewall");
+    }
+    let is_news = found.unreached != before.unreached;
+    cx.notes.change(|notes| notes.reachability = found);
+    if is_news {
+        about::note(cx, about::noted(cx));
+        about::publish(cx);
+    }
+}
+
+fn limit(cx: &Context) -> Deadline {
+    cx.deadline().at_most(cx.deadline().remaining() / 4)
+}

@@ -1,0 +1,29 @@
+//! What a new client would meet on a server. The question needs no privilege.
+
+use super::peer::Answer;
+use crate::policy::findings::facts::Admission;
+
+/// WAL senders and workers have connections of their own. Only `pg_monitor` sees `backend_type`.
+const CONNECTIONS: &str = "select count(*) as used, current_setting('max_connections')::int \
+    - current_setting('superuser_reserved_connections')::int \
+    - coalesce(current_setting('reserved_connections', true), '0')::int as allowed \
+    from pg_stat_activity where datid is not null and usesysid is not null and pid <> pg_backend_pid() \
+    and coalesce(backend_type, 'client backend') = 'client backend' and pid not in (select pid from pg_stat_replication)";
+
+/// One database or role that may write is enough. This session's value tells of the server's only if neither its role nor
+/// its database has one.
+const READ_ONLY: &str = "with own as (select setdatabase, setrole, split_part(entry, '=', 2)::bool as is_on \
+    from pg_db_role_setting, unnest(setconfig) as entry where entry like 'default_transaction_read_only=%') \
+    select not exists (select from own where not is_on) and bool_and(oid in (select setdatabase from own where setrole = 0) \
+    or (select setting::bool and source not in ('database', 'user', 'database user') from pg_settings \
+    where name = 'default_transaction_read_only')) as read_only from pg_database where datallowconn and not datistemplate";
+
+/// The statements for [`read`], for a session that has kept the server's defaults.
+pub(crate) fn statements() -> Vec<String> {
+    vec![CONNECTIONS.to_owned(), READ_ONLY.to_owned()]
+}
+
+pub(crate) fn read(answer: &Answer) -> Option<Admission> {
+    let is_read_only = answer.text("read_only")? == "t";
+    Some(Admission { used: answer.get("used")?, allowed: answer.get("allowed")?, is_read_only })
+}

@@ -1,0 +1,28 @@
+//! Whether a port can be reached. The other machine's kernel answers, however busy its server is. Nothing is sent, and
+//! PostgreSQL logs no error for such a connection.
+
+use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use crate::sys::{Deadline, each_concurrently, in_time};
+
+/// Enough for a first packet that is not lost.
+pub(crate) const BRIEF: Duration = Duration::from_millis(200);
+
+/// TCP repeats a lost one after a second.
+pub(crate) const PATIENT: Duration = Duration::from_millis(1300);
+
+/// Whether any address of the host accepts a connection. `None` for a Unix socket, or a name that is not resolved within
+/// `patience`.
+pub(crate) fn is_accepted(host: &str, port: u16, patience: Duration) -> Option<bool> {
+    if host.is_empty() || host.starts_with(['/', '@']) {
+        return None;
+    }
+    let addresses: Vec<SocketAddr> = if let Ok(address) = host.parse::<IpAddr>() {
+        vec![(address, port).into()]
+    } else {
+        let name = (host.to_owned(), port);
+        in_time(Deadline::after(patience), move || name.to_socket_addrs())?.ok()?.collect()
+    };
+    Some(each_concurrently(&addresses, |address| TcpStream::connect_timeout(address, patience).is_ok()).contains(&true))
+}
