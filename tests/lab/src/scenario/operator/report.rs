@@ -1,13 +1,17 @@
 //! `pgbaton report` on a node that has a secret in every place that can hold one.
 
 use std::slice;
+use std::time::Duration;
 
 use crate::error::Result;
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
 use crate::harness::sites::demand;
 use crate::scenario::Verdict;
+use crate::wait;
 
+/// More than three monitors of a standby.
+const STATES_LIMIT: Duration = Duration::from_secs(45);
 /// Each secret begins with `hush`.
 const IN_THE_CLUSTER: &str = r#"set -e
     pcs resource create other ocf:pacemaker:Dummy passwd=hush01 fake=hush02-has-no-name description=hush03 --force
@@ -55,16 +59,19 @@ pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
     has("README.txt", "may quote rows")?;
     has("pgsql/status.txt", "takes writes")?;
     let saved = "--cib /tmp/report/cib.xml";
-    // So soon after the switchover, the old primary may not have published its new state.
-    let status = lab.expect(here, &format!("pgbaton status {saved}"), &[0, 1])?;
-    demand(status.contains(&format!("{here} is promoted")) && !status.contains("does not stream"), status)?;
+    assert_status_of_saved_cib(lab, here)?;
     let explain = format!("explain --if-lost {}", lab.a_standby()?);
     let (live, from_file) = (lab.json(here, &explain)?, lab.json(here, &format!("{explain} {saved}"))?);
     demand(live["plan"] == from_file["plan"] && from_file["primary"] == **here, format!("{live}\n{from_file}"))?;
 
     assert_says(&lab.expect(here, "pgbaton report -o /tmp/report.tgz", &[1])?, &["already exists"])?;
+    wait::until_true("the standbys' states", STATES_LIMIT, || {
+        let state = lab.state()?;
+        Ok(state.unpromoted.iter().all(|node| state.words.get(node).is_some_and(|words| words == "streaming")))
+    })?;
     let earlier = unpacked_report(lab, here, "--since 30h --until 20h")?;
     demand(!earlier.contains("pgbaton.log"), format!("it has logs of another time: {earlier}"))?;
+    assert_says(&lab.expect(here, &format!("pgbaton status {saved}"), &[0])?, &["2 of 2 standbys stream"])?;
     let for_sos =
         "grep -v '^#' /etc/sos/extras.d/pgbaton | sh >/tmp/sos && grep -c '^==== ' /tmp/sos && ! grep hush /tmp/sos";
     lab.expect(here, for_sos, &[0])?;
@@ -72,6 +79,17 @@ pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
     lab.stop_services(slice::from_ref(here))?;
     assert_says(&unpacked_report(lab, here, "")?, &["cib.xml", "pgsql/history.txt", "pgsql/pg_controldata.txt"])?;
     has("pgsql/status.txt", "does not run on this node").map(drop)
+}
+
+/// So soon after the switchover, the old primary may not have published its new state. The file tells which answer is true.
+fn assert_status_of_saved_cib(lab: &Lab, primary: &str) -> Verdict {
+    let count = format!("count(//node_state[@uname!='{primary}']//nvpair[@name='pgsql-state'][@value='streaming'])");
+    let streaming = lab.run(primary, &["xmllint", "--xpath", &count, "/tmp/report/cib.xml"])?;
+    let (code, words) =
+        if streaming.trim() == "2" { (0, "2 of 2 standbys stream") } else { (1, "is not known yet to stream") };
+    let status = lab.expect(primary, "pgbaton status --cib /tmp/report/cib.xml", &[code])?;
+    assert_says(&status, &[&format!("{primary} is promoted"), words])?;
+    demand(!status.contains("does not stream"), status)
 }
 
 /// Writes a report, which must be private and without secrets. Returns its files.
