@@ -8,6 +8,7 @@
 //! |---|---|---|
 //! | standby, streams | `streaming`, or `catching up` far behind | no |
 //! | standby, replay paused, or at its recovery target, or by settings lower than the primary's | `paused` | yes |
+//! | standby, streams, and [gets no closer](super::standby_health) | `stalled` | yes |
 //! | standby, needs WAL the primary has removed | `catching up from its archive`, while that may help | yes |
 //! | standby, does not stream | `not streaming`, or what keeps it from following | yes |
 //! | standby, does not stream, and has no room for a segment | `no space for WAL` | yes |
@@ -49,6 +50,7 @@ use std::collections::BTreeMap;
 
 use super::instance_state::{Activity, InstanceState, Remark};
 use super::lifecycle::raised::{Lower, in_words};
+use super::standby_health::{Course, Health, Stall};
 use crate::types::{NodeName, Role};
 
 #[doc(hidden)]
@@ -135,6 +137,25 @@ impl Condition {
         Self::degraded_standby(Activity::NotStreaming, reason)
     }
 
+    /// Corrects the condition of a standby whose WAL receiver streams.
+    pub(crate) fn with_health(self, health: Health, course: Course) -> Self {
+        if !self.state().is_streaming() {
+            return self;
+        }
+        match health {
+            Health::Stalled(Stall::Timeline) => Self::degraded_standby(
+                Activity::Stalled,
+                "it stays on a timeline that the primary has left; see PostgreSQL's log",
+            ),
+            Health::Stalled(Stall::Idle(_) | Stall::LowerSettings) => Self::degraded_standby(
+                Activity::Stalled,
+                "its replay does not advance; see PostgreSQL's log, and check the disk and the network",
+            ),
+            Health::CaughtUp | Health::Advancing | Health::HeldBack if course == Course::Same => self,
+            Health::CaughtUp | Health::Advancing | Health::HeldBack => Self::new(self.role, Activity::CatchingUp, None),
+        }
+    }
+
     /// An instance in the given state, with the reason if it is degraded.
     pub(crate) fn new(role: Role, state: impl Into<InstanceState>, degraded: Option<String>) -> Self {
         Condition { role, words: state.into().to_string(), degraded }
@@ -191,10 +212,8 @@ impl Condition {
     /// A standby whose replay is paused by settings lower than the primary's. PostgreSQL exits if it is resumed.
     #[must_use]
     pub fn paused_by(lower: &[Lower]) -> Self {
-        let reason = format!(
-            "replay is paused because {}; set the primary's values here, and restart the resource on this node",
-            in_words(lower)
-        );
+        let reason =
+            format!("replay is paused because {}; a restart of the resource on this node ends that", in_words(lower));
         Self::degraded_standby(Activity::Paused, reason)
     }
 

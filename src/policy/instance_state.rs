@@ -46,6 +46,8 @@ pub(crate) enum Activity {
     CatchingUpFromArchive,
     Paused,
     NotStreaming,
+    /// Its WAL receiver is connected, but it gets no closer to the primary.
+    Stalled,
     NoSpace,
     StreamingFromItself,
     RefusesOtherSite,
@@ -93,7 +95,7 @@ pub(crate) enum Remark {
 }
 
 /// The activities that have no value in their words.
-const PLAIN: [Activity; 31] = {
+const PLAIN: [Activity; 32] = {
     use Activity::*;
     [
         Primary,
@@ -108,6 +110,7 @@ const PLAIN: [Activity; 31] = {
         CatchingUpFromArchive,
         Paused,
         NotStreaming,
+        Stalled,
         NoSpace,
         StreamingFromItself,
         RefusesOtherSite,
@@ -165,6 +168,7 @@ impl fmt::Display for Activity {
             Self::CatchingUpFromArchive => "catching up from its archive",
             Self::Paused => "paused",
             Self::NotStreaming => "not streaming",
+            Self::Stalled => "stalled",
             Self::NoSpace => "no space for WAL",
             Self::StreamingFromItself => "streaming from itself",
             Self::RefusesOtherSite => "refuses the other site",
@@ -225,7 +229,7 @@ impl Activity {
             BothSitesWrite | PromotedByHand => Group::Primary,
             Streaming | CatchingUp => Group::Streams,
             CatchingUpFromArchive | Paused | NotStreaming | NoSpace | RefusesOtherSite | NotToBePromoted => Group::Runs,
-            Starting | Recovering | AnotherCluster | Other => Group::Runs,
+            Stalled | Starting | Recovering | AnotherCluster | Other => Group::Runs,
             StreamingFromItself | RefusesAgent => Group::HiddenTrouble,
             TooFarBehind | DivergedAt(_) | DivergedOnTimeline(_) | Diverged => Group::Unusable,
             Rewinding | Cloning(_) => Group::Rebuilds,
@@ -372,7 +376,7 @@ impl InstanceState {
             Group::Primary => {
                 matches!(self.activity, Activity::NotInSync | Activity::SyncFails | Activity::CommitsWait)
             }
-            Group::Runs => matches!(self.activity, Activity::NotStreaming | Activity::Paused),
+            Group::Runs => matches!(self.activity, Activity::NotStreaming | Activity::Stalled | Activity::Paused),
             Group::Streams | Group::Unusable | Group::Rebuilds => false,
         }
     }

@@ -31,6 +31,7 @@ pub mod settings;
 pub(crate) mod setup;
 pub mod site;
 pub mod slots;
+pub(crate) mod standby_health;
 pub mod stream;
 pub mod succession;
 pub mod sync;

@@ -27,6 +27,7 @@ pub(crate) mod sbd;
 pub mod server;
 pub(crate) mod site;
 pub mod snapshot;
+pub(crate) mod standby_health;
 pub mod sync;
 pub mod timeline;
 pub(crate) mod unlogged;

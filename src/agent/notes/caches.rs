@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::safety::Postmaster;
 use crate::policy::reachability::Unreached;
 use crate::policy::slots::keep_size::Limits;
+use crate::policy::standby_health::Progress;
 use crate::policy::warnings::CertificateMemory;
 use crate::sys::ms_since_boot;
-use crate::types::NodeName;
+use crate::types::{Lsn, NodeName};
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = (Postmaster, u64);
@@ -193,6 +194,10 @@ pub(crate) struct StandbyNotes {
     pub upstream_trusted_until_ms: u64,
     /// How many monitors in a row found this standby not streaming.
     pub looks_without_stream: u32,
+    /// Where its replay stands, while it is behind.
+    pub replay_progress: Option<Progress>,
+    /// Where its replay had stalled when it was last restarted for that.
+    pub restarted_at: Option<Lsn>,
     /// When this standby last read the record of synchronous commits.
     pub asked_for_claim_ms: Option<u64>,
 }

@@ -107,6 +107,7 @@ impl Notes {
         self.next_start.digest = None;
         self.rejoin.cloned_behind = false;
         self.standby.followed_timeline = None;
+        self.standby.replay_progress = None;
         (self.standby.looks_without_stream, self.standby.upstream_trusted_until_ms) = (0, 0);
         (self.report.state_seen, self.report.state_shown) = (None, None);
     }

@@ -21,7 +21,7 @@ use crate::agent::notes::Notes;
 use crate::cluster::{heartbeats, reports, state};
 use crate::instance::rejoin::inventory;
 use crate::policy::condition::{Condition, DegradedMemory, DegradedStep, Showing, degraded_step, showing};
-use crate::policy::instance_state::InstanceState;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::ms_since_boot;
 use crate::types::{Degraded, ExitCode, Failure, Role};
@@ -112,9 +112,10 @@ fn show(cx: &Context, state: &InstanceState, notes: &mut Notes) {
     let words = &state.to_string();
     let [was_seen, was_published] =
         [&notes.report.state_seen, &notes.report.state_shown].map(|old| old.as_deref() == Some(words));
-    // The end of a rejoin is no transient state, and somebody may be waiting for it.
+    // The end of a rejoin or a stall is no transient state, and somebody may be waiting for it.
     let shown = notes.report.state_shown.as_deref().map(InstanceState::parse);
-    let is_back = state.is_streaming() && shown.is_some_and(|shown| shown.is_rejoining());
+    let is_back = state.is_streaming()
+        && shown.is_some_and(|shown| shown.is_rejoining() || *shown.activity() == Activity::Stalled);
     let verdict = showing(was_seen || is_back, was_published, || republish_if_lost(cx, notes));
     log::debug!("verdict on showing the state '{state}': {verdict:?}, from seen {was_seen}, published {was_published}");
     match verdict {

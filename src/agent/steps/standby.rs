@@ -3,14 +3,15 @@
 use super::election::{candidacy, exclusion, final_position, lineage};
 use super::report::{self, CALL};
 use super::server::{overrides, unarchived};
-use super::{archiving, rejoin, sync};
+use super::{archiving, rejoin, standby_health, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
-use crate::instance::process::progress;
+use crate::instance::process::{processes, progress};
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
+use crate::policy::standby_health::{Course, Health, Stall};
 use crate::survey::server;
 use crate::sys::Deadline;
 use crate::types::Role;
@@ -20,9 +21,20 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
     archiving::archive_past_placeholders(cx, session, following.fails_with_history);
-    let streams = following.streams && !following.from_itself;
+    let (health, course) = standby_health::track(cx, session, &following);
+    if let Health::Stalled(stall) = health {
+        match standby_health::restart_if_due(cx, session, &following, stall) {
+            Ok(None) => {}
+            Ok(restarted) => return restarted,
+            Err(failure) => cx.notes.warn_once(&format!("cannot restart this stalled standby: {failure}")),
+        }
+    }
+    let streams = following.streams && !following.from_itself && course != Course::Abandoned;
     unarchived::look_after(cx, session, Role::Standby, streams);
-    let condition = condition_of(cx, &following, session, deadline);
+    let mut condition = condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, course);
+    if overrides::runs_without_archive(cx) {
+        condition = condition.without_archive();
+    }
     if streams {
         exclusion::track_stream_or_disqualify(cx, Some(true));
         candidacy::note_here(cx, Role::Standby, following.timeline);
@@ -37,10 +49,10 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
             if following.from_itself { Some(false) } else { progress::streams_by_title(cx.instance()) },
         );
     }
-    // Below a standby leader that has diverged, a node streams and is on the wrong timeline all the same.
-    let is_on_course =
-        cx.primaries().other_site().is_none_or(|it| following.timeline == Some(it.history.last().timeline));
-    if !candidacy::note_stream(cx, streams && is_on_course && candidacy::check_and_note_primary(cx)) {
+    let is_lost = candidacy::note_stream(cx, streams && candidacy::check_and_note_primary(cx));
+    // A server that the agent has confined to its timeline will not leave it, and commits may wait for this standby.
+    let is_confined = health == Health::Stalled(Stall::Timeline) && processes::overrides(cx.instance()).is_some();
+    if !is_lost && !is_confined {
         return Some(condition);
     }
     match rejoin::repair::repair_running(cx, session) {
@@ -76,7 +88,7 @@ fn condition_of(cx: &Context, following: &Following, session: &Session, deadline
     if *condition.state().activity() == Activity::NotStreaming {
         condition = Condition::interrupted(&server::interruption_of_stream(cx.instance(), session, deadline));
     }
-    if overrides::runs_without_archive(cx) { condition.without_archive() } else { condition }
+    condition
 }
 
 /// Forgets an election once there is a primary: the next one is a new election, however soon it comes. Streaming is

@@ -8,7 +8,7 @@ use super::procfs::{Stat, begin_of_live, is_client, is_suspended, postmaster_amo
 use crate::instance::Instance;
 use crate::instance::files::pidfile;
 use crate::policy::lifecycle::progress::{Work, Works, has_worked, note_waits};
-use crate::sys::{ms_since_boot, read_text};
+use crate::sys::{Deadline, Pace, ms_since_boot, read_text};
 use crate::types::PostmasterStatus;
 
 /// The interval between two samples.
@@ -65,6 +65,17 @@ impl Watch {
         self.worked > self.begun
     }
 
+    /// Waits for progress, and returns whether there was any.
+    pub(crate) fn sees_work_by(mut self, deadline: Deadline) -> bool {
+        let mut pace = Pace::up_to(STEP);
+        while !self.has_worked() {
+            if !pace.step(deadline) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Resets the idle time, as if there had just been progress.
     pub fn restart(&mut self) {
         self.worked = Instant::now();
@@ -93,6 +104,11 @@ pub fn watch_startup(instance: &Instance) -> Watch {
 #[must_use]
 pub fn watch_recovery(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup", "checkpointer"]))
+}
+
+/// Watches the WAL receiver.
+pub(crate) fn watch_receiver(instance: &Instance) -> Watch {
+    Watch::over(Whom::Titled(Box::new(instance.clone()), &["walreceiver"]))
 }
 
 /// Watches a checkpoint.

@@ -8,9 +8,11 @@ use crate::instance::Instance;
 use crate::instance::files::settings;
 use crate::instance::process::processes::{self, arguments};
 use crate::instance::process::procfs::{is_client, title};
-use crate::instance::process::progress::{self, STEP, recovery_is_suspended, titled, watch_startup};
+use crate::instance::process::progress::{self, recovery_is_suspended, titled, watch_startup};
 use crate::policy::settings::{RECOVERY_TARGETS, is_without_targets, recovery_target};
-use crate::sys::{Deadline, Pace};
+use crate::policy::standby_health::Hold;
+use crate::policy::wal_end::is_wait_for_wal;
+use crate::sys::Deadline;
 
 /// The recovery target at which a promotion would stop the running server. Only a server that the agent did not start
 /// can have one. The files are read if the server accepts no connections.
@@ -35,13 +37,29 @@ pub fn is_replaying(instance: &Instance, session: Option<&Session>, deadline: De
     if !is_there || is_delayed || recovery_is_suspended(instance) {
         return false;
     }
-    let (mut watch, mut pace) = (watch_startup(instance), Pace::up_to(STEP));
-    while !watch.has_worked() {
-        if !pace.step(deadline) {
-            return false;
-        }
-    }
-    true
+    watch_startup(instance).sees_work_by(deadline)
+}
+
+/// What the startup process is doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Startup {
+    Replays,
+    WaitsForWal,
+    Held(Hold),
+}
+
+/// Asks for the startup process's wait event. To a role without `pg_monitor` it always seems to replay.
+pub(crate) fn startup(session: &Session, deadline: Deadline) -> Result<Startup, SqlError> {
+    const SQL: &str = "select wait_event, wait_event_type in ('Lock', 'BufferPin') or wait_event like 'RecoveryConflict%' \
+         or wait_event = 'BufferCleanup' as conflicts from pg_stat_get_activity(null) where backend_type = 'startup'";
+    let Some(row) = session.row(SQL, deadline)? else { return Ok(Startup::Replays) };
+    Ok(match row.text("wait_event") {
+        Some("RecoveryApplyDelay") => Startup::Held(Hold::Delay),
+        Some("RecoveryPause") => Startup::Held(Hold::Pause),
+        event if is_wait_for_wal(event) => Startup::WaitsForWal,
+        _ if row.is_true("conflicts") => Startup::Held(Hold::Query),
+        _ => Startup::Replays,
+    })
 }
 
 /// Resumes a paused replay, which would keep the standby from requesting WAL.

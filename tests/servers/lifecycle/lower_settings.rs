@@ -125,6 +125,32 @@ fn an_instance_that_was_rewound_to_such_a_primary_follows() {
     expect_following(&old, &new);
 }
 
+#[test]
+fn a_standby_that_was_away_while_they_were_raised_and_lowered_follows() {
+    if exits() {
+        return crate::support::report_skipped("recovery pauses only from PostgreSQL 14 on");
+    }
+    let (cluster, primary, standby) = primary_and_standby();
+    cluster.attributes.set_promoted(&["srv1"]);
+    standby.stop_fast();
+    raise(&primary);
+    primary.stop_fast();
+    primary.configure("");
+    primary.run_as_primary();
+    standby.call("start").run_to_the_end().expect_code(0);
+    await_paused(&standby);
+
+    let paused = standby.postmaster();
+    standby.configure("work_mem = 'plenty'");
+    standby.call("monitor").run().expect_code(0);
+    assert_eq!(standby.postmaster(), paused, "it would not have started again");
+
+    standby.configure("");
+    standby.call("monitor").run().expect_code(0);
+    standby.await_seen(Seen::Standby);
+    expect_following(&standby, &primary);
+}
+
 /// `pg_wal_replay_resume()` would shut the server down.
 #[test]
 #[ignore = "long"]

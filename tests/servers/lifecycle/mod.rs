@@ -13,5 +13,6 @@ mod other_users;
 mod reconnection;
 mod refused_login;
 mod reload;
+mod standby_health;
 mod states;
 mod validate;

@@ -1,0 +1,67 @@
+//! A standby's monitor judges whether it gets closer to its primary, and restarts one that has stalled.
+
+use super::change::restart;
+use super::report::CALL;
+use super::server::takeover::Check;
+use super::server::{startup, stopping};
+use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
+use crate::instance::files::volume;
+use crate::instance::{Following, Session};
+use crate::policy::condition::Condition;
+use crate::policy::instance_state::Activity;
+use crate::policy::standby_health::{Course, Facts, Health, Stall, judge, restarts};
+use crate::survey::standby_health;
+use crate::sys::ms_since_boot;
+use crate::types::{Failure, Role};
+
+/// Judges this standby, and notes its progress for the next monitor.
+pub(super) fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
+    let (before, deadline) = (cx.notes.load().standby.replay_progress, cx.deadline().at_most(CALL));
+    let now = ms_since_boot();
+    let (hold, progress) = standby_health::replay(cx.instance(), session, following, before, deadline);
+    let idle = progress.map(|progress| progress.idle(now));
+    cx.notes.change(|notes| notes.standby.replay_progress = progress);
+    let facts = Facts { course: course(cx, following), hold, idle };
+    let health = judge(facts);
+    log::debug!("verdict on this standby's health: {health:?}, from {facts:?} and {following:?}");
+    (health, facts.course)
+}
+
+/// The cluster is asked for the primary's timeline only if there is a trace of a newer one.
+fn course(cx: &Context, following: &Following) -> Course {
+    let Some(at) = standby_health::position(following) else { return Course::Same };
+    let may_be_another = cx.primaries().other_site().is_some()
+        || cx.notes.load().election.reserved_timeline > Some(at.timeline.0)
+        || standby_health::newer_history(cx.instance(), at).is_some();
+    if !may_be_another {
+        return Course::Same;
+    }
+    let primary = cx.primaries().published(cx.deadline().at_most(CALL)).or_warn(None);
+    primary.map_or(Course::Same, |primary| Course::of(at, &primary.history))
+}
+
+/// Restarts a stalled standby if that is due, and returns its new condition. Without a primary that is left to the
+/// election.
+pub(super) fn restart_if_due(
+    cx: &Context,
+    session: &Session,
+    following: &Following,
+    stall: Stall,
+) -> Result<Option<Condition>, Failure> {
+    let was_restarted_here = cx.notes.load().standby.restarted_at == following.replayed;
+    if !restarts(stall, was_restarted_here) {
+        return Ok(None);
+    }
+    let Some(primary) = cx.primaries().promoted().or_warn(None) else { return Ok(None) };
+    // A server that waits for its disk cannot be stopped, and its node would be fenced for that.
+    if let Some(why) = volume::stuck_volume(cx.instance(), cx.deadline().at_most(CALL)) {
+        return Err(Failure::generic(why));
+    }
+    restart::check_files(cx, Some(session)).map_err(Failure::generic)?;
+    log::warn!("this standby's replay has stalled; restarting it to follow {}", primary.primary);
+    cx.notes.change(|notes| (notes.standby.restarted_at, notes.standby.replay_progress) = (following.replayed, None));
+    stopping::stop_for_restart(cx)?;
+    startup::become_standby(cx, Check::Nothing)?;
+    Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
+}

@@ -1,0 +1,123 @@
+//! Standbys whose WAL receiver is connected, and that get no closer to their primary.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use nix::sys::signal::Signal;
+
+use crate::support::cluster::Cluster;
+use crate::support::node::{Node, Seen, change_notes};
+use crate::support::processes::{await_titled, signal};
+use crate::support::rejoin::{expect_following, primary_and_standby, promote};
+use crate::support::{at_once, wait_until};
+
+/// Runs a monitor as if replay had stood for so many more seconds.
+fn monitor_after(standby: &Node, seconds: u64) {
+    change_notes(standby, |notes| {
+        if let Some(since) = notes.pointer_mut("/replay_progress/since_ms") {
+            *since = since.as_u64().unwrap().saturating_sub(seconds * 1000).into();
+        }
+    });
+    standby.call("monitor").run().expect_code(0);
+}
+
+fn await_received(primary: &Node) {
+    let received = "select pg_current_wal_flush_lsn() = flush_lsn from pg_stat_replication";
+    wait_until("all is received", || primary.sql(received) == "t");
+}
+
+/// Takes a lease on a file, so that the present startup process hangs in `open` for as long as it lives.
+fn block_file(standby: &Node, path: &str) -> Child {
+    const SCRIPT: &str = "import fcntl, os, signal, sys, time\n\
+        signal.signal(signal.SIGIO, signal.SIG_IGN)\n\
+        fcntl.fcntl(os.open(sys.argv[1], os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_RDLCK)\n\
+        print('held', flush=True)\n\
+        while os.path.exists('/proc/' + sys.argv[2]): time.sleep(0.05)";
+    let mut python = Command::new("python3");
+    python.args(["-c", SCRIPT]).arg(standby.data.join(path)).arg(await_titled(&standby.data, "startup").to_string());
+    let mut holder = python.stdout(Stdio::piped()).spawn().unwrap();
+    assert_eq!(BufReader::new(holder.stdout.take().unwrap()).lines().next().unwrap().unwrap(), "held");
+    holder
+}
+
+/// On a narrow link such a standby is being sent the old timeline's end at nearly every look. Here a WAL sender is
+/// suspended at that moment.
+#[test]
+fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
+    let cluster = Cluster::new();
+    cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
+    let (old, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+    let [new, other] = &standbys[..] else { panic!("two standbys") };
+    old.sql("create table rows (n int)");
+    old.sql("select pg_switch_wal()");
+    old.sql("select pg_logical_emit_message(true, '', repeat('x', 15000000))");
+    old.stop_fast();
+    cluster.take_address_away();
+    other.crash();
+    other.configure("restore_command = 'false'");
+    other.call("start").run_to_the_end().expect_code(0);
+    assert_eq!(other.sql("show recovery_target_timeline"), "1");
+    promote(&cluster, new, &["srv2"]);
+    let sender = await_titled(&new.data, "walsender");
+    wait_until("it has the new timeline's history", || other.data.join("pg_wal/00000002.history").exists());
+    signal(sender, Signal::SIGSTOP);
+    let streams = "select count(*) from pg_stat_wal_receiver where status = 'streaming' and received_tli = 1";
+    wait_until("it seems to stream", || other.sql(streams) == "1");
+
+    other.call("monitor").run().expect_code(0);
+    signal(sender, Signal::SIGCONT);
+    other.await_seen(Seen::Standby);
+    expect_following(other, new);
+}
+
+#[test]
+fn a_standby_whose_replay_hangs_is_stalled_and_then_restarted() {
+    let (cluster, primary, standby) = primary_and_standby();
+    cluster.attributes.set_promoted(&["srv1"]);
+    let mut holder = block_file(&standby, &primary.sql("select pg_relation_filepath('pg_largeobject_metadata')"));
+    primary.sql("select lo_create(0)");
+    await_received(&primary);
+    let hanging = standby.postmaster();
+    wait_until("it is stalled", || {
+        standby.call("monitor").run().expect_code(0);
+        monitor_after(&standby, 10);
+        cluster.attributes.state("srv2") == "stalled"
+    });
+    assert_eq!(standby.postmaster(), hanging);
+
+    monitor_after(&standby, 60);
+    assert_ne!(standby.postmaster(), hanging);
+    holder.wait().unwrap();
+    standby.await_seen(Seen::Standby);
+    expect_following(&standby, &primary);
+    monitor_after(&standby, 0);
+    assert_eq!(cluster.attributes.state("srv2"), "streaming");
+}
+
+#[test]
+fn a_delay_a_pause_and_a_query_are_left_alone() {
+    let holds = [
+        ("recovery_min_apply_delay = '1h'", "select", "streaming"),
+        ("", "select pg_wal_replay_pause()", "paused"),
+        ("max_standby_streaming_delay = -1", "begin; select from rows", "streaming"),
+    ];
+    at_once(&holds, |(setting, statement, state)| {
+        let (cluster, primary, standby) = primary_and_standby();
+        cluster.attributes.set_promoted(&["srv1"]);
+        primary.await_streaming("srv2");
+        standby.configure(setting);
+        standby.sql("select pg_reload_conf()");
+        let mut client = standby.connect().unwrap();
+        client.batch_execute(statement).unwrap();
+        standby.call("monitor").run().expect_code(0);
+        primary.sql("truncate rows");
+        await_received(&primary);
+        for _ in 0..4 {
+            monitor_after(&standby, 60);
+            assert_ne!(cluster.attributes.state("srv2"), "stalled", "{statement}");
+        }
+        assert_eq!(cluster.attributes.state("srv2"), *state);
+        let held = client.query_one("select pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn()", &[]).unwrap();
+        assert!(held.get::<_, bool>(0), "{statement}");
+    });
+}
