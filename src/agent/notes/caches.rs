@@ -61,6 +61,8 @@ pub(crate) struct ScoringNotes {
     pub scores: Option<ScoreMemory>,
     /// A standby is connected to this primary and is not receiving its first WAL.
     pub waits_at_start: bool,
+    /// How far each standby that lacks WAL has flushed.
+    pub flush_progress: BTreeMap<String, Progress>,
     /// WAL that does not reach the disk: the server, the flushed end, and since when the monitor has seen it.
     pub unflushed: Option<(SeenWal, u64)>,
 }

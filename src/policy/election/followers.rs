@@ -9,14 +9,16 @@
 //! |---|---|
 //! | has a score, and is not connected or in state `startup` | publishes its oldest WAL: the node may need a rewind or a clone |
 //! | is a running standby in state `startup`, and the last monitor saw that state too | switches to the next WAL segment |
+//! | is connected, and [stalled](crate::policy::standby_health) | counts it as not connected |
 //! | is in state `streaming`, or the agent's role may not see its state | counts it as streaming |
 //!
 //! A connection whose node was lost during its startup lingers for hours, so that state does not prove a node is there.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::scores::Connected;
-use crate::types::{NodeName, SenderState};
+use crate::policy::standby_health::{Progress, judge_receiver};
+use crate::types::{Lsn, NodeName, SenderState};
 
 /// The nodes that should stream from this primary. `members` are the nodes of the cluster, if known.
 #[must_use]
@@ -58,6 +60,25 @@ pub fn switches_segment(connected: &[Connected], seen_before: bool, running: imp
 pub fn count_streaming(expected: &BTreeSet<NodeName>, connected: &[Connected]) -> usize {
     let streams = |standby: &Connected| matches!(standby.state, SenderState::Streaming | SenderState::Hidden);
     expected.iter().filter(|node| connected.iter().any(|standby| standby.name == **node && streams(standby))).count()
+}
+
+/// Takes in how far the standbys have flushed. A node keeps its entry while it is not connected, since one that is sent
+/// the same WAL again and again comes and goes.
+pub(crate) fn note_progress(noted: &mut BTreeMap<String, Progress>, connected: &[Connected], end: Lsn, now_ms: u64) {
+    for standby in connected {
+        // A connection that has died may linger beside the node's new one, until `wal_sender_timeout`.
+        let connections = connected.iter().filter(|other| other.name == standby.name);
+        let Some(flushed) = connections.filter_map(|connection| connection.flushed).max() else { continue };
+        let node = standby.name.to_string();
+        if let Some(progress) = Progress::after(noted.remove(&node), flushed, end, now_ms) {
+            noted.insert(node, progress);
+        }
+    }
+}
+
+/// Whether the standby lacks WAL, and flushes none.
+pub(crate) fn is_stalled(standby: &Connected, noted: &BTreeMap<String, Progress>, now_ms: u64) -> bool {
+    standby.flushed.is_some() && judge_receiver(noted.get(standby.name.as_str()).copied(), now_ms).is_stalled()
 }
 
 #[cfg(test)]

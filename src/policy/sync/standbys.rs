@@ -18,6 +18,8 @@
 //! | has not replayed what the previous monitor saw, under `remote_apply` | no |
 //! | streams, is not far behind, and has replayed what existed when it connected | yes; after a loss only when it has streamed for a while |
 //!
+//! A [stalled](crate::policy::standby_health) standby is far behind, however little it lacks.
+//!
 //! The replay shows that a rewound standby is consistent. The while is 5 s, and doubles with every loss up to a minute.
 //! It is waived when too few count under `strict`, and so is an announced stop, which may have been called off. When too
 //! few count before a handover, all that stream do.
@@ -46,6 +48,7 @@ use serde::{Deserialize, Serialize};
 use super::sending::{Connection, Look, Sender, has_lasted};
 use super::target::Wish;
 use crate::policy::instance_state::InstanceState;
+use crate::policy::standby_health::{Progress, judge_receiver};
 use crate::types::{Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames};
 
 /// A standby that lacks more bytes than this is far behind.
@@ -66,6 +69,8 @@ pub struct Track {
     /// Since when it has had that sender, or none.
     since: u64,
     far_since: Option<u64>,
+    /// How far it has flushed, while it lacks WAL.
+    flushed: Option<Progress>,
     /// The end of WAL that the latest monitor saw, and when.
     mark: Option<(Lsn, u64)>,
     /// It had not replayed the mark before that one.
@@ -87,7 +92,12 @@ impl Track {
             track.since = if sender.is_some() { now } else { since };
             track.identity = track.identity.renewed();
         }
-        track.far_since = sender.is_some_and(|sender| is_far(sender, end)).then(|| track.far_since.unwrap_or(now));
+        if let Some(flushed) = sender.and_then(|sender| sender.flushed) {
+            track.flushed = Progress::after(track.flushed, flushed, end, now);
+        }
+        let is_stalled = judge_receiver(track.flushed, now).is_stalled();
+        let is_behind = sender.is_some_and(|sender| is_stalled || is_far(sender, end));
+        track.far_since = is_behind.then(|| track.far_since.unwrap_or(now));
         if track.mark.is_none_or(|(_, at)| has_lasted(at, BETWEEN_MARKS, now)) {
             track.trails = sender.and_then(|sender| sender.replayed) < track.mark.map(|(mark, _)| mark);
             track.mark = Some((end, now));

@@ -9,6 +9,7 @@ use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes};
 use crate::support::processes::{await_titled, signal};
 use crate::support::rejoin::{expect_following, primary_and_standby, promote};
+use crate::support::synchronous::Trio;
 use crate::support::{at_once, wait_until};
 
 /// Runs a monitor as if replay had stood for so many more seconds.
@@ -34,7 +35,10 @@ fn block_file(standby: &Node, path: &str) -> Child {
         print('held', flush=True)\n\
         while os.path.exists('/proc/' + sys.argv[2]): time.sleep(0.05)";
     let mut python = Command::new("python3");
-    python.args(["-c", SCRIPT]).arg(standby.data.join(path)).arg(await_titled(&standby.data, "startup").to_string());
+    python
+        .args(["-c", SCRIPT])
+        .arg(standby.data.join(path))
+        .arg(await_titled(&standby.data, "postgres: startup").to_string());
     let mut holder = python.stdout(Stdio::piped()).spawn().unwrap();
     assert_eq!(BufReader::new(holder.stdout.take().unwrap()).lines().next().unwrap().unwrap(), "held");
     holder
@@ -58,7 +62,7 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
     other.call("start").run_to_the_end().expect_code(0);
     assert_eq!(other.sql("show recovery_target_timeline"), "1");
     promote(&cluster, new, &["srv2"]);
-    let sender = await_titled(&new.data, "walsender");
+    let sender = await_titled(&new.data, "postgres: walsender");
     wait_until("it has the new timeline's history", || other.data.join("pg_wal/00000002.history").exists());
     signal(sender, Signal::SIGSTOP);
     let streams = "select count(*) from pg_stat_wal_receiver where status = 'streaming' and received_tli = 1";
@@ -120,4 +124,21 @@ fn a_delay_a_pause_and_a_query_are_left_alone() {
         let held = client.query_one("select pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn()", &[]).unwrap();
         assert!(held.get::<_, bool>(0), "{statement}");
     });
+}
+
+#[test]
+#[ignore = "long"]
+fn the_primary_does_not_count_a_standby_that_flushes_nothing() {
+    let trio = Trio::in_sync();
+    let receiver = await_titled(&trio.srv3.data, "postgres: walreceiver");
+    signal(receiver, Signal::SIGSTOP);
+    trio.srv1.sql("create table a_few_bytes ()");
+    trio.await_state("primary, 1 of 2 in sync");
+    let is_ruled_out = || trio.cluster.attributes.scores().contains("srv3=-1000000");
+    trio.monitor_until("srv3 is no candidate", is_ruled_out);
+    assert_eq!(trio.srv1.sql("select count(*) from pg_stat_replication where state = 'streaming'"), "2");
+
+    signal(receiver, Signal::SIGCONT);
+    trio.await_state("primary, 2 of 2 in sync");
+    assert!(!is_ruled_out());
 }

@@ -98,6 +98,7 @@ pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
         (notes.scoring.scores, notes.report.deep_interval_ms) = (None, None);
         // A node's absence from this primary says nothing about the next one.
         notes.absences.missing.clear();
+        notes.scoring.flush_progress.clear();
         notes.scoring.roster = None;
     });
 }

@@ -16,7 +16,7 @@ use crate::instance::{Receiver, Sending, Session};
 use crate::policy::condition::Condition;
 use crate::policy::election::disqualification;
 use crate::policy::election::followers::{
-    count_streaming, expected, is_starting, publishes_oldest_wal, switches_segment,
+    count_streaming, expected, is_stalled, is_starting, note_progress, publishes_oldest_wal, switches_segment,
 };
 use crate::policy::election::scores::{Connected, Plan, View, plan_with};
 use crate::policy::lag;
@@ -38,6 +38,8 @@ type Scores = BTreeMap<NodeName, Score>;
 struct Judgement {
     scores: Scores,
     connected: Vec<Connected>,
+    /// Those of them that are not stalled.
+    healthy: Vec<Connected>,
     maxlag: Option<u64>,
     away_for: BTreeMap<NodeName, Duration>,
     disqualifications: disqualification::Plan,
@@ -67,10 +69,10 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
     notes.scoring.unflushed = unflushed(cx, &sending, before.scoring.unflushed);
     notes.election.forget();
     let read = disqualifications::refresh_roster(cx, &own, Some(sending.timeline), &mut notes, deadline);
-    let Judgement { scores, connected, maxlag, away_for, disqualifications, plan } =
+    let Judgement { scores, connected, healthy, maxlag, away_for, disqualifications, plan } =
         look_at(cx, &own, &sending, &mut notes, deadline)?;
     notes.scoring.scores = notes.scoring.scores.filter(|_| plan.changes.is_empty());
-    notes.wal.close = names_of_close(&connected, sending.end, CLOSE);
+    notes.wal.close = names_of_close(&healthy, sending.end, CLOSE);
     notes.wal.flushed = Some((sending.timeline.0, sending.end.0));
     notes.origin.promotion = None;
     notes.logged.positions_hidden = warn_if_hidden(&connected, before.logged.positions_hidden);
@@ -84,7 +86,7 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
     cx.notes.save(&notes, &before);
     let written = write_scores(cx, plan, deadline);
     publication::publish_timeline(cx, sending.timeline, read, deadline);
-    if publishes_oldest_wal(&others, &connected) {
+    if publishes_oldest_wal(&others, &healthy) {
         publication::publish_oldest(cx, session, &sending, deadline);
         publication::archive_what_cannot_be_sent(cx, session, sending.timeline, deadline);
     }
@@ -93,7 +95,7 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
         publication::leave_first_segment(cx, session, sending.timeline, deadline);
     }
     publication::publish_lag(cx, &lag::bounds(&connected, sending.end), &before, deadline);
-    written.map(|()| Condition::of_primary(count_streaming(&expected, &connected), expected.len()))
+    written.map(|()| Condition::of_primary(count_streaming(&expected, &healthy), expected.len()))
 }
 
 fn unflushed(cx: &Context, sending: &Sending, before: Option<(FlushSeen, u64)>) -> Option<(FlushSeen, u64)> {
@@ -165,16 +167,22 @@ fn judge_by(
         log::warn!("{failure}; applying no lag limit");
         None
     });
+    let now = ms_since_boot();
+    note_progress(&mut notes.scoring.flush_progress, &connected, sending.end, now);
+    let (mut stalled, healthy): (Vec<_>, Vec<_>) =
+        connected.iter().cloned().partition(|standby| is_stalled(standby, &notes.scoring.flush_progress, now));
+    // Beyond `maxlag`, a stalled standby does not get the grace of an absent one.
+    stalled.retain(|it| it.flushed.zip(maxlag).is_some_and(|(at, limit)| sending.end.bytes_beyond(at) > limit));
+    let counted = [healthy.as_slice(), &stalled].concat();
     let at = Some(position_of(sending));
-    let look = Look { own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
+    let look = Look { own, at, connected: &counted, scores: &scores, maxlag, away_for: &away_for };
     let (disqualifications, mut barred) = disqualifications::plan_changes(cx, &look, notes);
     barred.extend(reachability::without_score(&notes.reachability));
-    let (connected_now, end) = (&connected, sending.end);
-    let view =
-        View { own, end, connected: connected_now, scores: &scores, missing_for: &away_for, maxlag, barred: &barred };
+    let end = sending.end;
+    let view = View { own, end, connected: &counted, scores: &scores, missing_for: &away_for, maxlag, barred: &barred };
     let plan = plan_with(&view, &cx.request.parameters.failover_priority().unwrap_or_default());
     log::debug!("verdict on the promotion scores: {plan:?}, from {view:?}");
-    Ok(Judgement { scores, connected, maxlag, away_for, disqualifications, plan })
+    Ok(Judgement { scores, connected, healthy, maxlag, away_for, disqualifications, plan })
 }
 
 /// Restores this primary's promotion score if the attribute daemon has lost it, which would explain why Pacemaker
