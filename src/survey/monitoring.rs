@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use super::forewarning;
+use super::{forewarning, standby_health};
 use crate::cluster::members;
 use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
-use crate::instance::process::{draining, mandate, processes, progress};
+use crate::instance::process::marks::{self, Mark};
+use crate::instance::process::{mandate, processes, progress};
 use crate::instance::server::observe::{self, observe};
 use crate::instance::server::{connect, loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
@@ -38,7 +39,7 @@ pub(crate) fn is_standby_leader(socket: Socket, deadline: Deadline) -> bool {
 
 /// Whether `pgbaton node drain` is about to stop this server.
 pub(crate) fn is_draining(socket: Socket, deadline: Deadline) -> bool {
-    let named = draining::postmasters();
+    let named = marks::postmasters(Mark::Draining);
     if named.is_empty() {
         return false;
     }
@@ -100,7 +101,7 @@ fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Fac
     Ok(Facts {
         role,
         is_unmanaged: !is_standby && !mandate::is_held_by(instance),
-        lag: is_standby.then(|| lag(session()?, deadline)),
+        lag: is_standby.then(|| lag(instance, session()?, deadline)),
         replication: (is_standby && wanted.replication.is_some()).then(|| replication(instance, session()?, deadline)),
         quorum,
     })
@@ -121,8 +122,11 @@ fn application_name(upstream: &Upstream) -> Option<NodeName> {
     upstream.conninfo.as_ref().ok()?.get("application_name")?.parse().ok()
 }
 
-fn lag(session: &Session, deadline: Deadline) -> Result<u64, String> {
+fn lag(instance: &Instance, session: &Session, deadline: Deadline) -> Result<u64, String> {
     let following = replication_status(session, deadline).map_err(|e| e.to_string())?;
+    if standby_health::is_stalled(instance, &following) {
+        return Err("stalled".to_owned());
+    }
     following.lag().ok_or_else(|| "not streaming".to_owned())
 }
 
@@ -165,10 +169,14 @@ fn read_metrics(instance: &Instance, deadline: Deadline) -> Readings {
     let (State::Running(role) | State::Restricted { role, .. }) = found.state else { return Readings::default() };
     let session = found.session.as_ref();
     let settings = session.and_then(|it| loaded::settings(it, &SharedSettings::default(), deadline).ok());
+    let mut following = session.filter(|_| role == Role::Standby).and_then(|it| replication_status(it, deadline).ok());
+    if let Some(following) = &mut following {
+        following.streams &= !standby_health::is_stalled(instance, following);
+    }
     Readings {
         role: Some(role),
         sending: session.filter(|_| role == Role::Primary).and_then(|it| standbys::sending(it, deadline).ok()),
-        following: session.filter(|_| role == Role::Standby).and_then(|it| replication_status(it, deadline).ok()),
+        following,
         pending_restart: settings.map(|all| all.iter().map(|setting| u64::from(setting.is_pending)).sum()),
     }
 }

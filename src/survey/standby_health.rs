@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
+use crate::instance::process::marks::{self, Mark};
 use crate::instance::process::progress;
 use crate::instance::server::loaded;
 use crate::instance::server::replay::{self, Startup};
 use crate::instance::wal::{history_files, timelines};
 use crate::instance::{Following, Instance, Session};
 use crate::policy::lifecycle::progress::STALLED;
-use crate::policy::standby_health::{Course, Hold, Progress};
+use crate::policy::standby_health::{Course, Facts, Hold, Progress, judge};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{History, Position};
 
@@ -28,9 +29,17 @@ pub(crate) fn newer_history(instance: &Instance, at: Position) -> Option<History
     timelines::lineage_of(instance, newest).ok()
 }
 
-/// The course of a standby for those who may not ask the cluster. A timeline that forked off earlier proves nothing: an
-/// archive may hold the history of any server that was ever promoted.
-pub(crate) fn course_by_files(instance: &Instance, following: &Following) -> Course {
+/// Whether the standby is stalled, by one look or by its last monitor, for those who may not ask the cluster.
+pub(crate) fn is_stalled(instance: &Instance, following: &Following) -> bool {
+    let marked = marks::postmasters(Mark::Stalled);
+    let hold = following.paused.then_some(Hold::Pause);
+    judge(Facts { course: course_by_files(instance, following), hold, idle: None }).is_stalled()
+        || progress::postmaster_identity(instance).is_some_and(|postmaster| marked.contains(&postmaster))
+}
+
+/// A timeline that forked off earlier proves nothing: an archive may hold the history of any server that was ever
+/// promoted.
+fn course_by_files(instance: &Instance, following: &Following) -> Course {
     let Some(at) = position(following) else { return Course::Same };
     match newer_history(instance, at) {
         Some(history) if history.timeline_at(at.end) == at.timeline => Course::of(at, &history),

@@ -1,5 +1,7 @@
 //! A standby's monitor judges whether it gets closer to its primary, and restarts one that has stalled.
 
+use std::time::Duration;
+
 use super::change::restart;
 use super::report::CALL;
 use super::server::takeover::Check;
@@ -7,6 +9,7 @@ use super::server::{startup, stopping};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
+use crate::instance::process::marks::{self, Mark};
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
@@ -25,7 +28,20 @@ pub(super) fn track(cx: &Context, session: &Session, following: &Following) -> (
     let facts = Facts { course: course(cx, following), hold, idle };
     let health = judge(facts);
     log::debug!("verdict on this standby's health: {health:?}, from {facts:?} and {following:?}");
+    tell_health_checks(cx, health);
     (health, facts.course)
+}
+
+fn tell_health_checks(cx: &Context, health: Health) {
+    // After each promotion a standby is sent the end of the old timeline once.
+    let may_pass = health == Health::Stalled(Stall::Timeline) && cx.notes.load().standby.looks_without_stream == 0;
+    if !health.is_stalled() || may_pass {
+        return marks::withdraw(Mark::Stalled, &cx.request.resource);
+    }
+    let until_next = Duration::from_millis(cx.request.meta.interval_ms) + cx.request.meta.timeout;
+    if let Err(error) = marks::publish(Mark::Stalled, cx.instance(), &cx.request.resource, 2 * until_next) {
+        log::warn!("cannot tell the health checks that this standby has stalled: {error}");
+    }
 }
 
 /// The cluster is asked for the primary's timeline only if there is a trace of a newer one.

@@ -1,10 +1,10 @@
 //! The server's processes: starting, watching and stopping them.
 
 pub(crate) mod connections;
-pub(crate) mod draining;
 pub mod environment;
 pub mod launch;
 pub mod mandate;
+pub(crate) mod marks;
 mod outsiders;
 pub mod processes;
 pub mod procfs;

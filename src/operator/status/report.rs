@@ -159,6 +159,7 @@ impl Report {
             Some(Ok(_)) if overview.streams(member) => {
                 shown.filter(InstanceState::is_streaming).or(Some(Activity::Streaming.into()))
             }
+            Some(Ok(_)) if overview.is_stalled(member) => trouble.or(Some(Activity::Stalled.into())),
             Some(Ok(_)) => trouble.or(Some(Activity::NotStreaming.into())),
             _ if member.has_failed || member.is_given_up => return "failed".to_owned(),
             _ if member.role.is_none() && overview.has_status() => return "stopped".to_owned(),

@@ -40,6 +40,7 @@ fn refusal(facts: &Facts, operation: Operation<'_>) -> &'static str {
 fn causes_come_before_their_effects() {
     let cut_off: Change = |it| server(it, 1).streams = Some(false);
     let too_far: Change = |it| it.status.members[1].state = Some("too far behind".to_owned());
+    let stalled: Change = |it| it.status.members[1].state = Some("stalled".to_owned());
     let on_old_timeline: Change = |it| server(it, 1).position.timeline = Timeline(7);
     let primary_stopped: Change = |it| stop(it, 0).in_standby_mode = true;
     let full: Change = |it| fail(it, "could not write: No space left on device");
@@ -85,7 +86,9 @@ fn causes_come_before_their_effects() {
         (&[cut_off, |it| it.status.members[1].state = Some("no space for WAL".to_owned())], "disk-full"),
         (&[cut_off], "not-streaming"),
         (&[cut_off, too_far], "needs-clone"),
-        (&[on_old_timeline], ""),
+        (&[on_old_timeline], "not-streaming"),
+        (&[stalled], ""),
+        (&[stalled, |it| server(it, 1).replayed = Some(Lsn(1))], "not-streaming"),
         (&[on_old_timeline, |it| it.status.members[1].state = None], "not-streaming"),
         (&[on_old_timeline, |it| it.status.members[1].state = Some("diverged at 0/10".to_owned())], "needs-clone"),
         // The words are old, or there is nobody to clone from.

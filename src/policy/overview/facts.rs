@@ -10,6 +10,7 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::Scores;
 use crate::policy::instance_state::Activity;
 use crate::policy::lag::Lag;
+use crate::policy::standby_health::Course;
 use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 
 pub use super::silence_kind::UNPROVEN;
@@ -268,16 +269,37 @@ impl Overview {
         self.role(member).is_some() && (member.state.is_none() || is_outdated) && !has_told
     }
 
-    /// Whether a standby receives WAL from another server: by its server's word, else by its agent's.
+    /// Whether a standby receives WAL from another server, and is not stalled: by its server's word, else by its agent's.
     #[must_use]
     pub fn streams(&self, member: &Member) -> bool {
         let shown = || member.instance_state().is_some_and(|state| state.is_streaming());
         match self.answer(&member.name) {
             Some(Ok(server)) if server.senders.iter().any(|(name, _)| member.name.is_named(name)) => false,
+            Some(Ok(_)) if self.is_stalled(member) => false,
             Some(Ok(server)) => server.role == Role::Standby && self.says_it_streams(server).unwrap_or_else(shown),
             Some(Err(Silence::NotAsked(_))) => member.role == Some(Role::Standby) && shown(),
             Some(Err(Silence::NoAnswer(_))) | None => false,
         }
+    }
+
+    /// Whether a standby with a WAL receiver gets no closer to the primary. One look shows no progress, so its monitor's
+    /// verdict counts, unless the servers contradict that.
+    pub(crate) fn is_stalled(&self, member: &Member) -> bool {
+        let is_shown = member.shows(&Activity::Stalled) && !self.status.is_unwatched(member.name.as_str());
+        let primary = self.primary().and_then(|primary| self.server(&primary.name));
+        let (Some(standby), Some(primary)) = (self.server(&member.name), primary) else { return is_shown };
+        if standby.role == Role::Primary || standby.streams == Some(false) {
+            false
+        } else if standby.position.timeline == primary.position.timeline {
+            is_shown && standby.replayed < Some(primary.position.end)
+        } else {
+            is_shown || (member.shows(&Activity::Streaming) && self.course(standby) != Some(Course::BeforeFork))
+        }
+    }
+
+    fn course(&self, standby: &Server) -> Option<Course> {
+        let at = Position { end: standby.replayed.unwrap_or(standby.position.end), ..standby.position };
+        Some(Course::of(at, &self.durable.record.as_ref()?.history))
     }
 
     /// On another timeline than the primary's, a receiver proves nothing: that of a diverged standby stays connected,

@@ -22,6 +22,12 @@ fn monitor_after(standby: &Node, seconds: u64) {
     standby.call("monitor").run().expect_code(0);
 }
 
+fn health(standby: &Node) -> String {
+    let mut pgbaton = Command::new(env!("CARGO_BIN_EXE_pgbaton"));
+    pgbaton.args("health standby --max-lag 16MB --timeout 6 --pgport 5999 --pghost".split(' ')).arg(&standby.sockets);
+    String::from_utf8(pgbaton.output().unwrap().stdout).unwrap().trim().to_owned()
+}
+
 fn await_received(primary: &Node) {
     let received = "select pg_current_wal_flush_lsn() = flush_lsn from pg_stat_replication";
     wait_until("all is received", || primary.sql(received) == "t");
@@ -67,6 +73,7 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
     signal(sender, Signal::SIGSTOP);
     let streams = "select count(*) from pg_stat_wal_receiver where status = 'streaming' and received_tli = 1";
     wait_until("it seems to stream", || other.sql(streams) == "1");
+    assert_eq!(health(other), "no: standby, lag unknown: stalled");
 
     other.call("monitor").run().expect_code(0);
     signal(sender, Signal::SIGCONT);
@@ -88,6 +95,7 @@ fn a_standby_whose_replay_hangs_is_stalled_and_then_restarted() {
         cluster.attributes.state("srv2") == "stalled"
     });
     assert_eq!(standby.postmaster(), hanging);
+    assert_eq!(health(&standby), "no: standby, lag unknown: stalled");
 
     monitor_after(&standby, 60);
     assert_ne!(standby.postmaster(), hanging);
@@ -96,6 +104,7 @@ fn a_standby_whose_replay_hangs_is_stalled_and_then_restarted() {
     expect_following(&standby, &primary);
     monitor_after(&standby, 0);
     assert_eq!(cluster.attributes.state("srv2"), "streaming");
+    assert!(health(&standby).starts_with("yes"));
 }
 
 #[test]

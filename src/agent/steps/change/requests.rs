@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{about, reload, restart, upgrade};
 use crate::agent::context::Context;
 use crate::agent::steps::rejoin;
-use crate::instance::process::draining;
+use crate::instance::process::marks::{self, Mark};
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
 use crate::policy::rejoin::discard::Disposal;
 use crate::sys::{ms_since_boot, now};
@@ -50,7 +50,7 @@ fn release(cx: &Context, standby: &NodeName) -> Reply {
 }
 
 fn drain(cx: &Context, seconds: u64) -> Reply {
-    match draining::publish(cx.instance(), &cx.request.resource, Duration::from_secs(seconds)) {
+    match marks::publish(Mark::Draining, cx.instance(), &cx.request.resource, Duration::from_secs(seconds)) {
         Ok(()) => Reply::Done,
         Err(error) => Reply::Failed(format!("cannot write to /run/pgbaton-draining: {error}")),
     }

@@ -1,7 +1,7 @@
-//! Which postmaster is about to be stopped by `pgbaton node drain`, for the health checks.
+//! What the agent tells the health checks about a postmaster. They can ask neither Pacemaker nor the agent's notes.
 //!
-//! `/run/pgbaton-draining/<resource>` has its process id, its start time, and the end in milliseconds since the boot.
-//! Nothing has to remove the file: it counts for no later postmaster, and not for long if the command is killed.
+//! A file named after the resource has its process id, its start time, and the end in milliseconds since the boot.
+//! Nothing has to remove the file: it counts for no later postmaster, and not for long if nobody renews it.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -13,22 +13,42 @@ use super::progress::postmaster_identity;
 use crate::instance::Instance;
 use crate::sys::{ms_since_boot, read_text};
 
-const DIRECTORY: &str = "/run/pgbaton-draining";
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mark {
+    /// `pgbaton node drain` is about to stop it.
+    Draining,
+    /// It is a standby that gets no closer to its primary, which a single look cannot tell.
+    Stalled,
+}
+
+impl Mark {
+    fn directory(self) -> &'static Path {
+        Path::new(match self {
+            Mark::Draining => "/run/pgbaton-draining",
+            Mark::Stalled => "/run/pgbaton-stalled",
+        })
+    }
+}
 
 /// Names the running postmaster for this long. Without one, no health check passes anyway.
-pub(crate) fn publish(instance: &Instance, resource: &str, time: Duration) -> io::Result<()> {
+pub(crate) fn publish(mark: Mark, instance: &Instance, resource: &str, time: Duration) -> io::Result<()> {
     let Some((pid, started)) = postmaster_identity(instance) else { return Ok(()) };
     let end = ms_since_boot().saturating_add(time.as_secs().saturating_mul(1000));
-    let path = Path::new(DIRECTORY).join(resource);
-    fs::create_dir_all(DIRECTORY)?;
-    fs::set_permissions(DIRECTORY, Permissions::from_mode(0o755))?;
+    let path = mark.directory().join(resource);
+    fs::create_dir_all(mark.directory())?;
+    fs::set_permissions(mark.directory(), Permissions::from_mode(0o755))?;
     fs::write(&path, format!("{pid} {started} {end}\n"))?;
     fs::set_permissions(&path, Permissions::from_mode(0o644))
 }
 
+/// Ends the mark early. There usually is none.
+pub(crate) fn withdraw(mark: Mark, resource: &str) {
+    let _ = fs::remove_file(mark.directory().join(resource));
+}
+
 /// The process ids and start times of the postmasters that are named now.
-pub(crate) fn postmasters() -> Vec<(i32, u64)> {
-    let files = fs::read_dir(DIRECTORY).into_iter().flatten().flatten();
+pub(crate) fn postmasters(mark: Mark) -> Vec<(i32, u64)> {
+    let files = fs::read_dir(mark.directory()).into_iter().flatten().flatten();
     files.filter_map(|file| named_in(&read_text(file.path()).ok()?, ms_since_boot())).collect()
 }
 
