@@ -11,6 +11,10 @@ use crate::types::{Lsn, NodeName};
 /// The lowest bound: one WAL segment of the usual size.
 pub const LOWEST: u64 = 16 << 20;
 
+/// So much WAL waits for replay whenever a query holds that up for a moment. It is no reason to end the query, or to
+/// refuse a switchover.
+pub(crate) const NEGLIGIBLE: u64 = 1 << 20;
+
 /// For how long bounds that still hold are left alone.
 pub const REST: Duration = Duration::from_secs(60);
 

@@ -48,11 +48,12 @@ pub(crate) enum Startup {
     Held(Hold),
 }
 
-/// Asks for the startup process's wait event. To a role without `pg_monitor` it always seems to replay.
+/// Asks for the startup process's wait event. A role without `pg_monitor` sees none.
 pub(crate) fn startup(session: &Session, deadline: Deadline) -> Result<Startup, SqlError> {
     const SQL: &str = "select wait_event, wait_event_type in ('Lock', 'BufferPin') or wait_event like 'RecoveryConflict%' \
          or wait_event = 'BufferCleanup' as conflicts from pg_stat_get_activity(null) where backend_type = 'startup'";
-    let Some(row) = session.row(SQL, deadline)? else { return Ok(Startup::Replays) };
+    let row = session.row(SQL, deadline)?;
+    let row = row.ok_or_else(|| SqlError::Refused("the startup process is not shown".to_owned()))?;
     Ok(match row.text("wait_event") {
         Some("RecoveryApplyDelay") => Startup::Held(Hold::Delay),
         Some("RecoveryPause") => Startup::Held(Hold::Pause),

@@ -262,10 +262,11 @@ fn best(votes: &[(NodeName, Vote)]) -> Option<(&NodeName, &Reach)> {
 }
 
 /// By position. Ties go to a node that may be promoted, else to one whose WAL can be fetched now; then to the least
-/// replay backlog, then to one that serves WAL.
+/// replay backlog, then to one that serves WAL, then to a quick replay.
 fn rank(reach: &Reach) -> impl Ord + use<> {
     let is_fit = reach.unfit.is_none();
-    (reach.position, is_fit, is_fit || reach.serves || !reach.replaying, Reverse(reach.to_replay), reach.serves)
+    let is_usable = is_fit || reach.serves || !reach.replaying;
+    (reach.position, is_fit, is_usable, Reverse(reach.to_replay), reach.serves, !reach.replaying)
 }
 
 /// The order among nodes that are otherwise good enough.
@@ -331,7 +332,9 @@ fn reason_to_fetch(theirs: &Reach, ours: &Reach) -> Option<String> {
 fn is_fetched_sooner(theirs: &Reach, ours: &Reach) -> bool {
     let missing = theirs.end().bytes_beyond(ours.end());
     let here = ours.to_replay.saturating_add(missing.saturating_mul(2)).saturating_add(REPLAY_TOLERANCE);
-    theirs.serves && theirs.to_replay > here
+    // On a slow disk, little WAL takes long too.
+    let is_slower = theirs.replaying && !ours.replaying && theirs.to_replay > here.saturating_sub(REPLAY_TOLERANCE);
+    theirs.serves && (theirs.to_replay > here || is_slower)
 }
 
 /// For a candidate that should not be promoted: the highest node that may be.
@@ -537,6 +540,12 @@ mod tests {
             insists: false,
             can_fetch: true,
         })
+    }
+
+    #[test]
+    fn a_small_backlog_on_a_slow_disk_is_fetched_and_not_waited_for() {
+        let found = verdict(&at(1, 499 * MB), &[("slow", at_it(500 * MB, 100, true))], &[], false);
+        assert!(matches!(found, Verdict::CatchUp { .. }), "{found:?}");
     }
 
     fn verdict_of_insisted(own: &Vote, votes: &[(&str, Vote)], timed_out: bool) -> Verdict {

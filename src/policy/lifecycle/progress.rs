@@ -39,7 +39,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::election::scores::Connected;
 use crate::types::{Lsn, NodeName, Score, SenderState};
 
@@ -63,7 +62,16 @@ pub const LONG_START: Duration = Duration::from_secs(15);
 /// Whether replaying the bytes `left` will take long, at the rate of `replayed` bytes `within` this time.
 #[must_use]
 pub fn takes_long(left: u64, replayed: u64, within: Duration) -> bool {
-    left > REPLAY_TOLERANCE && u128::from(left) * within.as_millis() > u128::from(replayed) * LONG_REPLAY.as_millis()
+    time_left(left, replayed, within) > LONG_REPLAY
+}
+
+/// How long the bytes `left` take at that rate; for ever if nothing was replayed.
+pub(crate) fn time_left(left: u64, replayed: u64, within: Duration) -> Duration {
+    if left == 0 {
+        return Duration::ZERO;
+    }
+    let ms = u128::from(left).saturating_mul(within.as_millis()).checked_div(replayed.into());
+    ms.and_then(|ms| ms.try_into().ok()).map_or(Duration::MAX, Duration::from_millis)
 }
 
 /// What a process has done since it began.
@@ -136,9 +144,14 @@ mod tests {
     #[test]
     fn a_replay_is_long_by_its_pace() {
         let s = Duration::from_secs(2);
-        for (left, replayed, is_long) in
-            [(1500, 100, false), (1501, 100, true), (129, 0, true), (128, 0, false), (u64::MAX, u64::MAX, false)]
-        {
+        for (left, replayed, is_long) in [
+            (1500, 100, false),
+            (1501, 100, true),
+            (100, 3, true),
+            (1, 0, true),
+            (0, 0, false),
+            (u64::MAX, u64::MAX, false),
+        ] {
             assert_eq!(takes_long(left << 20, replayed << 20, s), is_long, "{left} {replayed} MB");
         }
     }

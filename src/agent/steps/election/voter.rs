@@ -8,12 +8,15 @@ use crate::agent::steps::{rejoin, restored};
 use crate::cluster::ballots;
 use crate::instance::files::volume;
 use crate::instance::process::progress;
-use crate::instance::server::replay;
-use crate::instance::{Session, position};
+use crate::instance::server::replay::{self, Startup};
+use crate::instance::server::upstream;
+use crate::instance::{Session, SqlError, position};
 use crate::policy::election::ballots::{is_settled, published_minimum};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
-use crate::policy::lifecycle::progress::{LONG_START, takes_long};
+use crate::policy::lag::NEGLIGIBLE;
+use crate::policy::lifecycle::progress::{LONG_START, takes_long, time_left};
+use crate::policy::standby_health::Hold;
 use crate::survey::position::ONE_ATTEMPT;
 use crate::sys::Pace;
 use crate::types::{Ballot, Failure, NodeName, Reach, Vote};
@@ -127,7 +130,7 @@ fn await_short_start(cx: &Context) {
     while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
 }
 
-/// If much WAL is left: terminates clients that hold up replay on the candidate, watches replay for a while, and
+/// If WAL is left to replay: terminates clients that hold up replay on the candidate, watches replay for a while, and
 /// marks the vote as still replaying if the rest will take long.
 fn unblock_and_time_replay(
     cx: &Context,
@@ -135,30 +138,75 @@ fn unblock_and_time_replay(
     session: Option<&Session>,
     look_again: impl FnOnce() -> Vote,
 ) -> Vote {
-    let Some(before) = vote.reach().map(|reach| reach.to_replay).filter(|bytes| *bytes > REPLAY_TOLERANCE) else {
-        return vote;
-    };
+    let Some(reach) = vote.reach().filter(|reach| reach.to_replay > 0).cloned() else { return vote };
     // A promotion would terminate them too, and only then find out how much there is to replay.
-    if cx.is_candidate()
-        && replay::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(REPLAY))
-            .is_ok_and(|ended| ended > 0)
-    {
-        log::warn!("terminated client connections whose queries hold up replay on this candidate");
+    let unblocks = cx.is_candidate() && reach.to_replay > NEGLIGIBLE;
+    if unblocks {
+        let ended = replay::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(REPLAY));
+        if ended.is_ok_and(|ended| ended > 0) {
+            log::warn!("terminated client connections whose queries hold up replay on this candidate");
+        }
     }
+    if let Some(timed) = session.and_then(|session| time_replay(cx, reach.clone(), session, unblocks).ok()) {
+        return Vote::At(timed);
+    }
+    // Without SQL, progress shows only in whole segments; `with_slow_start` goes by the time instead.
+    if reach.to_replay <= REPLAY_TOLERANCE {
+        return vote;
+    }
+    time_replay_by_votes(cx, reach.to_replay, session, look_again).unwrap_or(vote)
+}
+
+/// Watches replay only until it is seen to be quick, so an ordinary failover waits for none of this.
+fn time_replay(cx: &Context, mut reach: Reach, session: &Session, is_unblocked: bool) -> Result<Reach, SqlError> {
+    let (end, deadline, limit) = (reach.end(), cx.deadline().at_most(REPLAY), cx.deadline().at_most(2 * REPLAY));
+    let mut pace = Pace::up_to(Duration::from_millis(100));
+    let (mut first, mut asks_archive) = (None, false);
+    loop {
+        let startup = replay::startup(session, limit)?;
+        let replayed = upstream::following(session, None, limit)?.replayed;
+        reach.to_replay = replayed.map_or(reach.to_replay, |replayed| end.bytes_beyond(replayed));
+        match startup {
+            Startup::Replays => {}
+            Startup::Held(Hold::Query) if is_unblocked => {}
+            // The rest is a part of a record, or waits for something that the promotion ends.
+            Startup::WaitsForWal | Startup::Held(_) => return Ok(reach),
+        }
+        let (before, begin, watch) =
+            first.get_or_insert_with(|| (reach.to_replay, Instant::now(), progress::watch_startup(cx.instance())));
+        let (done, within) = (before.saturating_sub(reach.to_replay), begin.elapsed());
+        // It does so again and again for the rest of a record that the lost primary has sent in part.
+        asks_archive |= progress::fetches_for(cx.instance()).is_some();
+        if time_left(reach.to_replay, done, within) <= REPLAY || (asks_archive && reach.to_replay <= NEGLIGIBLE) {
+            return Ok(reach);
+        }
+        let has_time = pace.step(deadline);
+        if !has_time {
+            // One that does nothing at all is not waited for.
+            let may_be_at_end = asks_archive && reach.to_replay <= REPLAY_TOLERANCE;
+            let works = done > 0 || (!may_be_at_end && watch.has_worked());
+            reach.replaying = works && takes_long(reach.to_replay, done, within);
+            return Ok(reach);
+        }
+    }
+}
+
+/// For a server that does not show what its startup process waits for.
+fn time_replay_by_votes(
+    cx: &Context,
+    before: u64,
+    session: Option<&Session>,
+    look_again: impl FnOnce() -> Vote,
+) -> Option<Vote> {
     let (begin, deadline) = (Instant::now(), cx.deadline().at_most(REPLAY));
     if !replay::is_replaying(cx.instance(), session, deadline) {
-        return vote;
+        return None;
     }
     // Replay continues meanwhile, so this does not delay the promotion.
     std::thread::sleep(deadline.remaining());
-    match look_again() {
-        Vote::At(reach) => {
-            let replayed = before.saturating_sub(reach.to_replay);
-            let replaying = takes_long(reach.to_replay, replayed, begin.elapsed());
-            Vote::At(Reach { replaying, ..reach })
-        }
-        _ => vote,
-    }
+    let Vote::At(reach) = look_again() else { return None };
+    let replaying = takes_long(reach.to_replay, before.saturating_sub(reach.to_replay), begin.elapsed());
+    Some(Vote::At(Reach { replaying, ..reach }))
 }
 
 /// This node's position, if one look shows that there is nothing to wait for.
