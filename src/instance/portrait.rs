@@ -1,13 +1,16 @@
 //! What any node's server is asked for an overview.
 
+use std::time::Duration;
+
 use super::peer::Answer;
-use crate::instance::server::failover_slots;
+use crate::instance::server::{failover_slots, standbys};
+use crate::policy::lag::ReplayLags;
 use crate::policy::overview::facts::Server;
 use crate::types::{Position, Role};
 
 /// The first query gives what `IDENTIFY_SYSTEM` does, for when no WAL sender can be had. A receiver's status is null to
 /// a role without `pg_monitor`. `wal_status` exists from version 13 on.
-const STATEMENTS: [&str; 11] = [
+const STATEMENTS: [&str; 12] = [
     "IDENTIFY_SYSTEM",
     "SHOW server_version",
     "SHOW listen_addresses",
@@ -26,6 +29,7 @@ const STATEMENTS: [&str; 11] = [
     "select application_name as sender, sync_state from pg_stat_replication",
     "select slot_name as lost_slot from pg_replication_slots slot where to_jsonb(slot) ->> 'wal_status' = 'lost'",
     failover_slots::READY,
+    standbys::REPLAY_LAGS,
 ];
 
 /// The statements for [`read`]. They need no privilege.
@@ -54,6 +58,15 @@ pub fn read(answer: &Answer) -> Option<Server> {
         failover_slots: all("failover_slot").collect(),
     })
 }
+
+/// The lag of a primary's standbys, from the same answer. It takes `pg_monitor`.
+pub(crate) fn replay_lags(answer: &Answer) -> ReplayLags {
+    let lag = |(name, ms): (&str, &str)| Some((name.to_owned(), Duration::from_millis(ms.parse().ok()?)));
+    ReplayLags(answer.all("lagging").into_iter().zip(answer.all("lag_ms")).filter_map(lag).collect())
+}
+
+/// Gives how far a standby has `replayed`.
+pub(crate) const REPLAYED: &str = "select pg_last_wal_replay_lsn() as replayed";
 
 /// Counts a standby's clients that are in a query or transaction, as `busy`. Without `pg_monitor` only their snapshots show.
 pub(crate) const BUSY_CLIENTS: &str = "select count(*) as busy from pg_stat_activity where pid <> pg_backend_pid() \

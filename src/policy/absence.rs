@@ -158,7 +158,8 @@ impl Absence<'_> {
         }
         let is_delayed = overview.server(node).is_some_and(|server| server.delay.is_some());
         let unreplayed = overview.unreplayed(node).unwrap_or(0);
-        if !is_delayed && unreplayed > REPLAY_TOLERANCE {
+        if !is_delayed && (unreplayed > REPLAY_TOLERANCE || self.facts.replay_lags.if_long(node, unreplayed).is_some())
+        {
             return Some(format!("{node} has yet to replay {}", size(unreplayed)));
         }
         if self.facts.standby_site().is_some() {

@@ -3,9 +3,11 @@
 //! It publishes upper bounds: 16 MB, 64 MB, 256 MB and so on. Ordinary load stays below the first. A bound that is
 //! exceeded is raised at once, but one is lowered only after [`REST`], so a lag that swings costs few programs.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::election::scores::Connected;
+use super::lifecycle::progress::LONG_REPLAY;
 use crate::types::{Lsn, NodeName};
 
 /// The lowest bound: one WAL segment of the usual size.
@@ -17,6 +19,24 @@ pub(crate) const NEGLIGIBLE: u64 = 1 << 20;
 
 /// For how long bounds that still hold are left alone.
 pub const REST: Duration = Duration::from_secs(60);
+
+/// A switchover is refused if clients would wait for replay for longer than this.
+pub(crate) const SHORT_REPLAY: Duration = Duration::from_secs(10);
+
+/// How long ago the primary wrote what each of its WAL receivers replays now, by `application_name`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReplayLags(pub BTreeMap<String, Duration>);
+
+impl ReplayLags {
+    pub(crate) fn of(&self, node: &NodeName) -> Option<Duration> {
+        self.0.get(node.application_name()).copied()
+    }
+
+    /// The lag of a standby with so many bytes of `backlog`, if it is too long for a promotion.
+    pub(crate) fn if_long(&self, node: &NodeName, backlog: u64) -> Option<Duration> {
+        self.of(node).filter(|lag| *lag > LONG_REPLAY && backlog > NEGLIGIBLE)
+    }
+}
 
 /// The bounds for one standby, in bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,10 +8,11 @@
 //! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use super::node::{Node, ONE_LOOK};
 use super::snapshot::Snapshot;
-use super::{access, configuration, doctor, next_start, overview, pgbouncer, site, unlogged, warnings};
+use super::{access, configuration, doctor, next_start, overview, pgbouncer, replay_time, site, unlogged, warnings};
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, zones};
@@ -71,10 +72,12 @@ pub(crate) fn for_status(
     };
     let (((published, reports), view), overview) = concurrently(
         || concurrently(of_attributes, || site::view(snapshot, definition, of_other_site)),
-        || overview::gather(snapshot, definition, deadline),
+        || overview::gather_with_lags(snapshot, definition, deadline),
     );
     let Reports { reasons, hba, next_starts, reachability } = reports;
-    let mut facts = Facts { published, reasons, hba, next_starts, ..from_cib(&snapshot.cib, overview?, program) };
+    let (overview, replay_lags) = overview?;
+    let mut facts =
+        Facts { published, reasons, hba, next_starts, replay_lags, ..from_cib(&snapshot.cib, overview, program) };
     if let Some(view) = view {
         // The site's address has rules of its own.
         facts.configuration.addresses.retain(|address| Some(&address.id) != view.site.address.as_ref());
@@ -98,6 +101,7 @@ pub(crate) fn for_move(
     deadline: Deadline,
 ) -> Result<Facts, ClusterError> {
     let mut facts = for_status(snapshot, definition, program, deadline)?;
+    let seen = Instant::now();
     let own_files = begin_examining_files(&facts.overview, deadline);
     // One after the other, to take no more than one of a server's WAL senders.
     facts.servers = doctor::server_settings(&facts.overview, deadline);
@@ -106,6 +110,7 @@ pub(crate) fn for_move(
     if deadline.has_passed() {
         facts.streaming.clear();
     }
+    facts.replay_times = replay_time::estimate(&facts.overview, seen, deadline);
     facts.next_starts.extend(own_files.wait(deadline).flatten());
     Ok(facts)
 }

@@ -22,6 +22,7 @@ pub mod position;
 pub mod primary;
 pub mod records;
 pub mod rejoin;
+mod replay_time;
 pub mod requirements;
 pub(crate) mod sbd;
 pub mod server;

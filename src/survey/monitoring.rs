@@ -13,6 +13,7 @@ use crate::instance::server::observe::{self, observe};
 use crate::instance::server::{connect, loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
 use crate::policy::health::{Facts, Replication, Wanted};
+use crate::policy::lag::ReplayLags;
 use crate::policy::warnings::{self, CertificateMemory};
 use crate::sys::{Deadline, in_time};
 use crate::types::{NodeName, Role, SharedSettings, State};
@@ -160,25 +161,32 @@ pub struct Readings {
 /// Asks the server. It returns in time even if the disk hangs.
 #[must_use]
 pub fn metrics(instance: Instance, deadline: Deadline) -> Readings {
+    metrics_with_lags(instance, deadline).0
+}
+
+/// The same, with the lag of a primary's standbys.
+pub(crate) fn metrics_with_lags(instance: Instance, deadline: Deadline) -> (Readings, ReplayLags) {
     let steps = deadline.at_most(deadline.remaining() * 3 / 4);
     in_time(deadline, move || read_metrics(&instance, steps)).unwrap_or_default()
 }
 
-fn read_metrics(instance: &Instance, deadline: Deadline) -> Readings {
+fn read_metrics(instance: &Instance, deadline: Deadline) -> (Readings, ReplayLags) {
     let found = observe::observe(instance, deadline);
-    let (State::Running(role) | State::Restricted { role, .. }) = found.state else { return Readings::default() };
+    let (State::Running(role) | State::Restricted { role, .. }) = found.state else { return Default::default() };
     let session = found.session.as_ref();
     let settings = session.and_then(|it| loaded::settings(it, &SharedSettings::default(), deadline).ok());
     let mut following = session.filter(|_| role == Role::Standby).and_then(|it| replication_status(it, deadline).ok());
     if let Some(following) = &mut following {
         following.streams &= !standby_health::is_stalled(instance, following);
     }
-    Readings {
+    let readings = Readings {
         role: Some(role),
         sending: session.filter(|_| role == Role::Primary).and_then(|it| standbys::sending(it, deadline).ok()),
         following,
         pending_restart: settings.map(|all| all.iter().map(|setting| u64::from(setting.is_pending)).sum()),
-    }
+    };
+    let lags = session.and_then(|it| standbys::replay_lags(it, deadline).ok());
+    (readings, lags.unwrap_or_default())
 }
 
 /// What the monitor samples for its warnings, as far as it can be read in time.

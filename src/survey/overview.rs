@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, r
 use crate::instance::files::pidfile;
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL, addresses_of, unanswered};
 use crate::instance::{Instance, portrait};
+use crate::policy::lag::ReplayLags;
 use crate::policy::overview::definition::{Definition, RESTORED_ON};
 use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source};
 use crate::policy::overview::pacemaker::Status;
@@ -25,6 +26,15 @@ const STRAY: Duration = Duration::from_millis(500);
 /// # Errors
 /// When Pacemaker's tools cannot read the CIB.
 pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
+    gather_with_lags(snapshot, definition, deadline).map(|(overview, _)| overview)
+}
+
+/// The same, with what the primary says of its standbys' lag.
+pub(crate) fn gather_with_lags(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    deadline: Deadline,
+) -> Result<(Overview, ReplayLags), ClusterError> {
     let overview = without_servers(snapshot, definition, deadline)?;
     let is_unwatched = |member: &Member| overview.status.is_unwatched(member.name.as_str());
     let may_run = |member: &&Member| match member.presence {
@@ -35,10 +45,13 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
     let (running, mut others): (Vec<_>, Vec<_>) = overview.status.members.iter().partition(may_run);
     others.retain(|member| overview.is_expected(member));
     let deadline = deadline.at_most(deadline.remaining() * 2 / 3);
-    let ((strays, held_back), servers) = concurrently(
+    let ((strays, held_back), answers) = concurrently(
         || (strays(&overview, &others, deadline), held_back(snapshot, &overview, deadline)),
-        || portraits(&overview, &running, deadline),
+        || ask(&overview, &running, &portrait::statements(), deadline),
     );
+    let lags = answers.iter().flat_map(|(_, answer)| answer).flat_map(|answer| portrait::replay_lags(answer).0);
+    let lags = ReplayLags(lags.collect());
+    let servers = read_portraits(answers);
     let system = overview.durable.record.as_ref().map(|record| record.system);
     let restoring = overview.definition.meta.get(RESTORED_ON).map(String::as_str);
     let strays = strays.into_iter().filter(|(node, answer)| match answer {
@@ -47,7 +60,7 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
         Ok(server) => system.is_none_or(|system| server.system == system),
         Err(silence) => silence.kind() == Unproven,
     });
-    Ok(Overview { servers: servers.into_iter().chain(strays).collect(), held_back, ..overview })
+    Ok((Overview { servers: servers.into_iter().chain(strays).collect(), held_back, ..overview }, lags))
 }
 
 /// A node that is online, or whose listener asks for a password, is there: if [`STRAY`] was too short for its server,
@@ -76,8 +89,12 @@ fn held_back(snapshot: &Snapshot, Overview { status, .. }: &Overview, deadline: 
     if status.has_unwatched() { scheduler::plan(&pause::all_managed(&snapshot.cib), &[], deadline).ok() } else { None }
 }
 
-/// A server that refuses this node's login, or whose name this node cannot resolve, may be perfectly well.
 fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
+    read_portraits(ask(overview, members, &portrait::statements(), limit))
+}
+
+/// A server that refuses this node's login, or whose name this node cannot resolve, may be perfectly well.
+fn read_portraits(answers: Vec<(NodeName, Result<Answer, Silence>)>) -> Vec<(NodeName, Result<Server, Silence>)> {
     let read = |answer| match answer {
         Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned())),
         Err(it @ Silence::NoAnswer(_)) if it.is_refusal() || it.kind() == SilenceKind::NotResolved => {
@@ -85,7 +102,7 @@ fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(
         }
         Err(silence) => Err(silence),
     };
-    ask(overview, members, &portrait::statements(), limit).into_iter().map(|(node, it)| (node, read(it))).collect()
+    answers.into_iter().map(|(node, it)| (node, read(it))).collect()
 }
 
 /// The same without asking any server.

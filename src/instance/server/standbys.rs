@@ -1,10 +1,13 @@
 //! What this primary writes, and who receives it.
 
+use std::time::Duration;
+
 use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use crate::instance::process::shutdown::Decoding;
 use crate::instance::wal::segments::parse_segment_name;
+use crate::policy::lag::ReplayLags;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName, SenderState, Timeline};
 
@@ -20,6 +23,12 @@ const QUERY: &str = "select pg_current_wal_flush_lsn() as wal_end, application_n
      pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn() and exists (select from pg_stat_activity \
      where lower(wait_event) in ('walwrite', 'walsync', 'walwritelock', 'walinitwrite', 'walinitsync')) as is_awaited \
      from (select 1) as one left join pg_stat_replication on true";
+
+/// `replay_lag` needs no common clock, and does not grow while the primary is idle. It keeps its last value for a while
+/// after the standby has caught up. Of two receivers with one name, the one further behind counts.
+pub(in crate::instance) const REPLAY_LAGS: &str = "select application_name as lagging, max(case \
+     when replay_lsn >= pg_current_wal_flush_lsn() then 0 else date_part('epoch', replay_lag) * 1000 end)::bigint \
+     as lag_ms from pg_stat_replication where replay_lsn is not null and not pg_is_in_recovery() group by 1";
 
 /// What a primary reports about its WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +76,13 @@ pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlErro
     read_sending(&session.query(QUERY, deadline)?)
 }
 
-/// The same of a standby that feeds others, as far as it has replayed.
+/// The lag of this primary's standbys in time.
+pub(crate) fn replay_lags(session: &Session, deadline: Deadline) -> Result<ReplayLags, SqlError> {
+    let lag = |row: &Row| Some((row.get("lagging")?, Duration::from_millis(row.get("lag_ms")?)));
+    Ok(ReplayLags(session.query(REPLAY_LAGS, deadline)?.iter().filter_map(lag).collect()))
+}
+
+/// Like [`sending`], for a standby that feeds others, as far as it has replayed.
 pub(crate) fn cascading(session: &Session, deadline: Deadline) -> Result<Sending, SqlError> {
     let sql = "select pg_last_wal_replay_lsn() as wal_end, application_name, state, flush_lsn, pid, replay_lsn, \
         sent_lsn, to_hex(greatest(timeline_id, (select received_tli from pg_stat_wal_receiver))) as timeline, \

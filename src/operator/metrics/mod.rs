@@ -18,7 +18,8 @@ use super::output::Tone;
 use super::site;
 use crate::cluster::{reports, zones};
 use crate::instance::{Following, Instance, Receiver, Sending};
-use crate::survey::monitoring::{Readings, metrics};
+use crate::policy::lag::ReplayLags;
+use crate::survey::monitoring::{Readings, metrics_with_lags};
 use crate::survey::snapshot::is_root;
 use crate::sys::{now, replace_atomically, write_new};
 use crate::types::{Lsn, NodeName, Role};
@@ -63,14 +64,14 @@ fn collect(options: &Options, file: Option<&Path>) -> Result<(Context, Vec<Sampl
     // These first, since they may take seconds, and the role must be fresh.
     let of_warnings = warnings::still_valid(&before, &context.definition.resource, now().into())
         .unwrap_or_else(|| warnings::compute(&context, instance.clone()));
-    let readings = metrics(instance, options.deadline(3));
+    let (readings, lags) = metrics_with_lags(instance, options.deadline(3));
     let mut samples = of_this_node(&readings, kept_bytes(&context));
     let of_site = site::report::gauges(&context).into_iter();
     samples.extend(of_site.map(|(name, help, value)| Sample { name, help, labels: Vec::new(), value }));
     if let Some(sending) = &readings.sending {
         let nodes = context.snapshot.cib.node_attributes().into_iter().filter_map(|(name, _)| name.parse().ok());
         let nodes = nodes.chain(context.definition.parameters().has_other_site().then(NodeName::other_site));
-        samples.append(&mut of_standbys(sending, &nodes.collect::<Vec<_>>()));
+        samples.append(&mut of_standbys(sending, &lags, &nodes.collect::<Vec<_>>()));
         samples.extend(of_zones(&context));
     }
     samples.extend(of_warnings);
@@ -120,7 +121,7 @@ fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
 }
 
 /// A receiver chooses its own name, so only those of nodes count, and of two with one name the one further behind.
-fn of_standbys(sending: &Sending, nodes: &[NodeName]) -> Vec<Sample> {
+fn of_standbys(sending: &Sending, lags: &ReplayLags, nodes: &[NodeName]) -> Vec<Sample> {
     let mut samples = Vec::new();
     let mut add = |name, help, position: fn(&Receiver) -> Option<Lsn>| {
         for node in nodes {
@@ -131,6 +132,14 @@ fn of_standbys(sending: &Sending, nodes: &[NodeName]) -> Vec<Sample> {
     };
     add("standby_flush_behind_bytes", "WAL that a connected standby has not flushed.", |it| it.flushed);
     add("standby_replay_behind_bytes", "WAL that a connected standby has not replayed.", |it| it.replayed);
+    for node in nodes {
+        samples.extend(lags.of(node).map(|lag| Sample {
+            name: "standby_replay_lag_seconds",
+            help: "The age of the WAL that a connected standby is replaying.",
+            labels: vec![("standby", node.to_string())],
+            value: lag.as_secs(),
+        }));
+    }
     samples
 }
 

@@ -47,6 +47,7 @@ fn node(report: &Report, member: &Member) -> Value {
         "end_of_wal": overview.server(name).map(|server| server.position.end.to_string()),
         "behind_bytes": overview.behind(name),
         "unreplayed_bytes": overview.unreplayed(name),
+        "lag_seconds": report.replay_lag(member).map(|lag| lag.as_secs_f64()),
         "behind_below_bytes": report.lag(member).map(|lag| lag.behind),
         "unreplayed_below_bytes": report.lag(member).map(|lag| lag.unreplayed),
         "sync": report.sync(member).filter(|_| member.role.is_some()),

@@ -1,5 +1,7 @@
 //! What `status` has found, and the words that its text and its JSON share.
 
+use std::time::Duration;
+
 use crate::cluster::{pause, preference};
 use crate::operator::context::{Context, judge_all};
 use crate::operator::error::{Error, Exit};
@@ -9,7 +11,7 @@ use crate::policy::findings::access::{Hindrance, hindrance};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Found;
 use crate::policy::instance_state::{Activity, InstanceState};
-use crate::policy::lag::Lag;
+use crate::policy::lag::{Lag, ReplayLags};
 use crate::policy::overview::definition::RESTORED_ON;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Silence, Source};
@@ -22,11 +24,12 @@ use crate::policy::overview::unreachable::awaited_source;
 use crate::policy::site::{self, facts::View};
 use crate::policy::sync::zones::Zones;
 use crate::survey::snapshot::is_root;
-use crate::types::{NodeName, Role, Timeline, listed};
+use crate::types::{NodeName, Role, Timeline, listed, size};
 
 pub(super) struct Report {
     pub(super) overview: Overview,
     pub(super) published: Published,
+    replay_lags: ReplayLags,
     pub(super) issues: Vec<Found>,
     /// The warnings that the user does not want to hear of.
     pub(super) ignored: Vec<Found>,
@@ -128,8 +131,10 @@ impl Report {
                 format!("{node} may be promoted, but Pacemaker has not done so")
             }
             ([], Some((_, Verdict::DataElsewhere { node, .. }))) => format!("waiting for {node}, which has more WAL"),
-            ([], Some((node, Verdict::Replays { other, .. }))) => {
-                format!("{} is replaying", other.as_ref().unwrap_or(node))
+            ([], Some((node, Verdict::Replays { other, to_replay }))) => {
+                let node = other.as_ref().unwrap_or(node);
+                let left = self.overview.unreplayed(node).unwrap_or(to_replay);
+                format!("{node} is replaying, and has {} to replay", size(left))
             }
             ([], Some(_)) => "no node that is present may be promoted".to_owned(),
             (unknown, _) => format!("the position of {} is not known", listed(unknown.iter().copied(), ", ")),
@@ -193,6 +198,11 @@ impl Report {
         lags.iter().find(|lag| lag.node == member.name && member.role.is_some())
     }
 
+    /// The primary keeps the last value of a standby that no longer replies.
+    pub(super) fn replay_lag(&self, member: &Member) -> Option<Duration> {
+        self.replay_lags.of(&member.name).filter(|_| self.overview.streams(member))
+    }
+
     pub(super) fn agent_version(&self, member: &Member) -> Option<&String> {
         self.published.about(member).map(|about| &about.agent)
     }
@@ -237,13 +247,14 @@ pub(super) fn look(options: &Options, cleans_up: bool) -> Result<(Context, Repor
     let has_answered = facts.overview.leader().is_some_and(|it| facts.overview.server(&it.name).is_some());
     let late_admission = facts.admission.clone().err().filter(|why| has_answered && is_late(why));
     let unreached_source = awaited_source(&facts.overview, &facts.published, &facts.reachability).cloned();
-    let Facts { overview, published, scheduled, drain, sites, zones, .. } = facts;
+    let Facts { overview, published, replay_lags, scheduled, drain, sites, zones, .. } = facts;
     let sites = sites.map(|sites| sites.view);
     Ok((
         context,
         Report {
             overview,
             published,
+            replay_lags,
             issues,
             ignored: Vec::new(),
             scheduled,

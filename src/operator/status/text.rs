@@ -14,6 +14,7 @@ use crate::types::{Role, Score, excerpt, joined, listed, size, span};
 
 const TITLES: [&str; 10] =
     ["NODE", "ROLE", "STATE", ">TL", "END OF WAL", ">BEHIND", ">UNREPLAYED", "SYNC", ">SCORE", "RESTART"];
+const AFTER_UNREPLAYED: usize = 7;
 
 pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
     let (out, overview) = (context.out, &report.overview);
@@ -69,6 +70,13 @@ fn table(out: Output, report: &Report) {
     let mut rows: Vec<_> = members.iter().map(|member| row(report, member)).collect();
     let any_pending = members.iter().any(|member| !report.published.pending(member).is_empty());
     let mut titles = TITLES[..TITLES.len() - usize::from(!any_pending)].to_vec();
+    if members.iter().filter_map(|member| report.replay_lag(member)).any(|lag| lag.as_secs() > 0) {
+        titles.insert(AFTER_UNREPLAYED, ">LAG");
+        for (row, member) in rows.iter_mut().zip(members) {
+            let missing = if report.overview.role(member) == Some(Role::Standby) { "?" } else { "-" };
+            row.insert(AFTER_UNREPLAYED, report.replay_lag(member).map_or(missing.to_owned(), span));
+        }
+    }
     if report.zones.is_some() {
         titles.insert(1, "ZONE");
         for (row, member) in rows.iter_mut().zip(members) {

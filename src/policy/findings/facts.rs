@@ -10,6 +10,7 @@ use crate::policy::address::Part;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
 use crate::policy::doctor::facts::{get, silent};
+use crate::policy::lag::ReplayLags;
 use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
@@ -54,6 +55,7 @@ pub(crate) struct Facts {
     // For `status`: from the agents, the other site and this machine.
     pub(crate) published: Published,
     pub(crate) reasons: Reasons,
+    pub(crate) replay_lags: ReplayLags,
     pub(crate) hba: BTreeMap<NodeName, HbaReport>,
     pub(crate) forewarnings: Forewarnings,
     pub(crate) next_starts: BTreeMap<NodeName, NextStart>,
@@ -69,6 +71,8 @@ pub(crate) struct Facts {
     pub(crate) admission: Known<Admission>,
 
     // Before the primary is moved: two more connections to each server.
+    /// How long each standby with a backlog would take for it.
+    pub(crate) replay_times: BTreeMap<NodeName, Duration>,
     /// The servers' settings and statistics.
     pub(crate) servers: Answers,
     /// The result of connecting as this node's standby would.
@@ -145,6 +149,8 @@ impl Facts {
             is_held_for_upgrade: false,
             published: Published::default(),
             reasons: Reasons::new(),
+            replay_lags: ReplayLags::default(),
+            replay_times: BTreeMap::new(),
             hba: BTreeMap::new(),
             forewarnings: Forewarnings::default(),
             next_starts: BTreeMap::new(),

@@ -6,6 +6,7 @@ use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::election::scores::GRACE;
 use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::lag::SHORT_REPLAY;
 use crate::policy::overview::definition::RESTORED_ON;
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
@@ -13,7 +14,7 @@ use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::site::report::follows;
 use crate::policy::upgrade::progress::UPGRADE;
-use crate::types::{Promotion, Role, Score, for_shell, size};
+use crate::types::{Promotion, Role, Score, for_shell, size, span};
 
 /// The CIB has no trace of that upgrade, so only the nodes' refusals tell of it. No cleanup helps.
 pub(super) fn upgrade_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -211,10 +212,15 @@ pub(super) fn backlog(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let backlog = overview.behind(name).unwrap_or(0) + unreplayed;
         let is_on_time = overview.server(name).is_some_and(|server| server.delay.is_none());
         let explain = facts.own(&format!("explain {name}"));
-        if is_on_time && unreplayed > REPLAY_TOLERANCE {
-            let cause =
-                format!("{name} is {} behind in replay: a promotion there would wait for that", size(unreplayed));
+        let long_lag = facts.replay_lags.if_long(name, backlog);
+        if is_on_time && (unreplayed > REPLAY_TOLERANCE || long_lag.is_some()) {
+            let amount = long_lag.map_or(size(unreplayed), |lag| format!("{} and {}", size(backlog), span(lag)));
+            let cause = format!("{name} is {amount} behind in replay: a promotion there would wait for that");
             sheet.warn(with_reason(facts, member, cause)).about(name).see(explain);
+        } else if let Some(time) = facts.replay_times.get(name).filter(|time| **time > SHORT_REPLAY) {
+            let (bytes, time) = (size(backlog), span(*time));
+            let cause = format!("{name} has {bytes} to replay before it could take writes, about {time} at its rate");
+            sheet.normal(cause).about(name).see(explain);
         } else if backlog > REPLAY_TOLERANCE {
             let cause = format!("{name} has {} to replay before it could take writes", size(backlog));
             sheet.normal(cause).about(name).see(explain);

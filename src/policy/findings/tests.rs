@@ -527,3 +527,18 @@ fn a_restore_that_was_cancelled_elsewhere_is_cancelled_on_its_node() {
     let unfinished: Change = |it| fail(it, "a restore is unfinished here; run pgbaton restore --cancel");
     assert_eq!(advice(&facts(&[|it| _ = stop(it, 1), unfinished])), "disabled on srv2: pgbaton restore --cancel");
 }
+
+#[test]
+fn a_small_backlog_counts_by_its_time() {
+    let seconds = std::time::Duration::from_secs;
+    let mut facts = facts(&[|it| (0..2).for_each(|index| server(it, index).position.end.0 += 50 << 20)]);
+    let standby = facts.overview.status.members[1].name.clone();
+    let refused = |facts: &Facts| refusal(facts, Operation::TakeOver(&standby));
+    facts.replay_lags.0.insert(standby.to_string(), seconds(30));
+    facts.replay_times.insert(standby.clone(), seconds(10));
+    assert_eq!((issues(&facts).len(), refused(&facts)), (0, ""));
+    facts.replay_times.insert(standby.clone(), seconds(11));
+    assert_eq!((issues(&facts).len(), refused(&facts)), (0, "unreplayed"));
+    facts.replay_lags.0.insert(standby.to_string(), seconds(31));
+    assert!(issues(&facts)[0].finding.cause.contains("50 MB and 31 s behind in replay"));
+}

@@ -215,8 +215,13 @@ fn metrics(node: &Node) -> String {
         let (name, rest) = line.split_once(r#"{resource="pg""#).unwrap();
         assert!(include_str!("../../../docs/monitoring.md").contains(name), "{name}");
         let (label, value) = rest.split_once("} ").unwrap();
-        let amount = if value.len() > 6 { "many" } else { "few" };
-        format!("{}{} {}", &name[8..], label.replace('"', ""), if name.ends_with("bytes") { amount } else { value })
+        let value = match name.rsplit('_').next() {
+            Some("bytes") if value.len() > 6 => "many",
+            Some("bytes") => "few",
+            Some("seconds") if value != "0" => "some",
+            _ => value,
+        };
+        format!("{}{} {value}", &name[8..], label.replace('"', ""))
     };
     fs::read_to_string(file)
         .unwrap()
@@ -235,10 +240,14 @@ fn metrics_tell_what_each_node_knows() {
     primary.sql("select pg_reload_conf()");
     fall_behind(&primary, &standbys[0]);
     wait_until("the flush", || primary.sql("select flush_lsn >= pg_current_wal_lsn() from pg_stat_replication") == "t");
+    wait_until("a second's lag", || {
+        primary.sql("select coalesce(replay_lag > '1s', false) from pg_stat_replication") == "t"
+    });
     assert_eq!(
         metrics(&primary),
         "up 1; timeline 1; pending_restart 1; kept_bytes few; role,role=primary 1; role,role=standby 0; \
-         standby_flush_behind_bytes,standby=srv2 few; standby_replay_behind_bytes,standby=srv2 many"
+         standby_flush_behind_bytes,standby=srv2 few; standby_replay_behind_bytes,standby=srv2 many; \
+         standby_replay_lag_seconds,standby=srv2 some"
     );
     assert_eq!(
         metrics(&standbys[0]),
