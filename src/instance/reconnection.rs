@@ -12,6 +12,7 @@ use super::process::launch::{self, LaunchError};
 use super::process::{processes, progress};
 use super::server::{connect, temporary_upstream, upstream};
 use super::{Instance, Session, SqlError};
+use crate::policy::lifecycle::monitor::STANDSTILL;
 use crate::policy::reconnection::{Seen, Step, next, only_address};
 use crate::policy::wal_end::is_wait_for_wal;
 use crate::sys::{Deadline, Pace};
@@ -39,6 +40,7 @@ pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
         return Ok(());
     }
     let (mut attempts, mut changed, mut before) = (0, began, Seen::default());
+    let (mut attempted, mut login) = (None::<Instant>, Duration::ZERO);
     let mut pace = Pace::up_to(5 * BETWEEN_LOOKS);
     // A temporary upstream belongs to the next election.
     while !temporary_upstream::is_set(instance) {
@@ -46,7 +48,10 @@ pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
         if std::mem::replace(&mut before, seen) != seen {
             changed = Instant::now();
         }
-        let step = next(seen, new, attempts, changed.elapsed(), || !receivers(instance).is_empty());
+        if seen.streams.is_some() {
+            login = attempted.take().map_or(login, |attempted| login.max(attempted.elapsed()));
+        }
+        let step = next(seen, new, attempts, changed.elapsed(), login, || !receivers(instance).is_empty());
         log::debug!("verdict on reconnecting: {step:?}, from {seen:?}, timeline {new:?}, {attempts} attempts");
         match step {
             Step::Done => {
@@ -54,7 +59,14 @@ pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
                 break;
             }
             Step::Reconnect => {
-                reconnect(instance, deadline);
+                // One that PostgreSQL has started since the look is logging in.
+                let ended = if attempts == 0 || seen.streams.is_some() { receivers(instance) } else { Vec::new() };
+                // On a busy node the search for processes takes long enough for a stream to begin.
+                if look(&session, deadline)? != seen {
+                    continue;
+                }
+                reconnect(instance, &ended, deadline);
+                attempted = Some(Instant::now());
                 (attempts, changed) = (attempts + 1, Instant::now());
             }
             Step::Wait if pace.step(deadline) => {}
@@ -62,6 +74,19 @@ pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
         }
     }
     Ok(())
+}
+
+/// Ends a WAL receiver that has been logging in for [`STANDSTILL`], and returns whether there was one. It knows no
+/// `connect_timeout` (`libpqrcv_connect`), so it may wait for hours for a node that has lost the address.
+pub(crate) fn end_hanging_login(instance: &Instance, session: &Session, deadline: Deadline) -> bool {
+    const SQL: &str = "select not exists (select from pg_stat_wal_receiver where status is distinct from 'connecting')";
+    let mut old = receivers(instance);
+    old.retain(|pid| progress::age_of(*pid) >= Some(STANDSTILL));
+    let hangs = !old.is_empty() && session.is_true(SQL, deadline).unwrap_or(false);
+    if hangs {
+        reconnect(instance, &old, deadline);
+    }
+    hangs
 }
 
 /// Whether one of the addresses accepts a connection by the deadline.
@@ -103,9 +128,9 @@ fn receivers(instance: &Instance) -> Vec<i32> {
 }
 
 /// Ends the WAL receiver, and then the startup process's wait (`StartupProcSigHupHandler` in startup.c).
-fn reconnect(instance: &Instance, deadline: Deadline) {
+fn reconnect(instance: &Instance, receivers: &[i32], deadline: Deadline) {
     let server = processes::of(instance);
-    for receiver in receivers(instance) {
+    for &receiver in receivers {
         server.send(receiver, Signal::SIGTERM);
         let (mut pace, exit) = (Pace::up_to(BETWEEN_LOOKS), deadline.at_most(10 * BETWEEN_LOOKS));
         while pace.step(exit) && server.is_server(receiver) {}

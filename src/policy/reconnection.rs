@@ -2,6 +2,10 @@
 //!
 //! By itself it waits for `wal_retrieve_retry_interval` after each failed attempt. A WAL receiver whose connection went
 //! with the address notices that only when it sends something.
+//!
+//! Help must never make it slower. Among thousands of clients a login takes seconds, and each new one begins at the end of
+//! the queue. So a WAL receiver that was started after the address had answered may take any time to log in. Afterwards
+//! it is ended only if it has got nothing new for twice as long as its login took.
 
 use std::time::Duration;
 
@@ -10,10 +14,10 @@ use crate::types::{Conninfo, Lsn, Timeline};
 /// The wait after the first attempt, if that has failed. A new primary may have yet to create the slot.
 const AFTER_FAILURE: Duration = Duration::from_millis(100);
 
-/// The same if a WAL receiver runs and gets nothing. Its login may be slow.
+/// The same if it streams the old timeline and gets nothing: the former primary may have had the address a moment ago.
 const AFTER_SILENCE: Duration = Duration::from_millis(500);
 
-/// The same if it streams the old timeline and gets nothing new. It has the new timeline's history by then, and is being
+/// The same for the first WAL receiver. It has the new timeline's history by then, and is being
 /// sent its last segment again (`RequestXLogStreaming` in walreceiverfuncs.c). The next one skips that copy.
 const AFTER_RESENDING: Duration = Duration::from_millis(100);
 
@@ -40,22 +44,24 @@ pub(crate) enum Step {
 }
 
 /// Decides after so many `attempts`, when nothing has changed for the time `idle`. Only the `new` timeline shows success:
-/// the former primary may still have the address.
+/// the former primary may still have the address. `login` is the longest time that an attempt has taken to stream.
 pub(crate) fn next(
     seen: Seen,
     new: Timeline,
     attempts: u32,
     idle: Duration,
+    login: Duration,
     has_receiver: impl FnOnce() -> bool,
 ) -> Step {
     let has_waited =
         |first: Duration| attempts == 0 || idle >= first.saturating_mul(2_u32.saturating_pow(attempts - 1));
-    let patience = if attempts == 1 && seen.streams.is_some() { AFTER_RESENDING } else { AFTER_SILENCE };
+    let patience = if attempts == 1 { AFTER_RESENDING } else { AFTER_SILENCE };
+    let gets_nothing = seen.streams.is_some() && attempts < INTERRUPTIONS && has_waited(patience) && idle >= 2 * login;
     if seen.streams >= Some(new) {
         Step::Done
     } else if seen.is_busy {
         Step::Wait
-    } else if (attempts < INTERRUPTIONS && has_waited(patience)) || (has_waited(AFTER_FAILURE) && !has_receiver()) {
+    } else if attempts == 0 || gets_nothing || (has_waited(AFTER_FAILURE) && !has_receiver()) {
         Step::Reconnect
     } else {
         Step::Wait
@@ -90,7 +96,7 @@ mod tests {
             (Seen::default(), 99, 9000, Step::Wait),
         ] {
             assert_eq!(
-                next(seen, Timeline(2), attempts, Duration::from_millis(ms), || seen.streams.is_some()),
+                next(seen, Timeline(2), attempts, Duration::from_millis(ms), Duration::ZERO, || seen.streams.is_some()),
                 step,
                 "{seen:?} {attempts} {ms}"
             );
@@ -98,9 +104,13 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_login_is_not_interrupted_early() {
-        let after = |ms| next(Seen::default(), Timeline(2), 1, Duration::from_millis(ms), || true);
-        assert_eq!([after(499), after(500)], [Step::Wait, Step::Reconnect]);
+    fn a_slow_login_is_neither_interrupted_nor_repeated_soon() {
+        let after = |streams, ms| {
+            let seen = Seen { streams, ..Seen::default() };
+            next(seen, Timeline(2), 1, Duration::from_millis(ms), Duration::from_secs(2), || true)
+        };
+        assert_eq!(after(None, 9000), Step::Wait);
+        assert_eq!([3999, 4000].map(|ms| after(Some(Timeline(1)), ms)), [Step::Wait, Step::Reconnect]);
     }
 
     #[test]

@@ -265,7 +265,7 @@ fn children(pid: i32) -> Vec<i32> {
 }
 
 /// The kernel records the start of a process in ticks since boot.
-fn age_of(pid: i32) -> Option<Duration> {
+pub(in crate::instance) fn age_of(pid: i32) -> Option<Duration> {
     let begin = begin_of_live(pid)?;
     Some(Duration::from_millis(ms_since_boot().saturating_sub(begin * MS_PER_TICK)))
 }

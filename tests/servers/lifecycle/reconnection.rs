@@ -2,9 +2,12 @@
 
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen};
+use crate::support::processes::await_titled;
+use crate::support::rejoin::promote;
 use crate::support::transition::Promotion;
 
 /// The standbys srv2 and srv3. The latter follows this address, and would not try again for an hour.
@@ -24,13 +27,13 @@ fn without_primary(address: &str) -> (Arc<Cluster>, Vec<Node>) {
 }
 
 /// Promotes srv2, which listens at the address only after the notifications.
-fn promote_and_move(standbys: &[Node], address: &str) {
+fn promote_and_move(standbys: &[Node], address: &str, settings: &str) {
     let (new, other) = (&standbys[0], &standbys[1]);
     let promotion = Promotion::new(new, &["srv2", "srv3"]);
     promotion.announce(&[new, other]);
     promotion.promote().expect_code(0);
     new.stop_fast();
-    new.configure(&format!("listen_addresses = '{address}'"));
+    new.configure(&format!("listen_addresses = '{address}'\n{settings}"));
     new.write("pg_hba.conf", "local all all trust\nhost replication all 127.0.0.0/8 trust\n");
     promotion.conclude(other);
     new.launch();
@@ -40,7 +43,7 @@ fn promote_and_move(standbys: &[Node], address: &str) {
 #[test]
 fn a_standby_does_not_wait_for_its_retry_interval() {
     let (_cluster, standbys) = without_primary("127.0.7.1");
-    promote_and_move(&standbys, "127.0.7.1");
+    promote_and_move(&standbys, "127.0.7.1", "");
     standbys[0].await_streaming("srv3");
 }
 
@@ -50,6 +53,41 @@ fn a_standby_gives_up_its_connection_to_the_former_node() {
     let (_cluster, standbys) = without_primary("127.0.7.2");
     let _silent = former.accept().unwrap();
     drop(former);
-    promote_and_move(&standbys, "127.0.7.2");
+    promote_and_move(&standbys, "127.0.7.2", "");
     standbys[0].await_streaming("srv3");
+}
+
+/// As among thousands of clients that reconnect.
+#[test]
+fn a_slow_login_is_not_begun_again() {
+    let (_cluster, standbys) = without_primary("127.0.7.3");
+    std::thread::scope(|scope| {
+        scope.spawn(|| promote_and_move(&standbys, "127.0.7.3", "pre_auth_delay = 3"));
+        crate::support::wait_until("the address answers", || std::net::TcpStream::connect("127.0.7.3:5999").is_ok());
+        let first = await_titled(&standbys[1].data, "postgres: walreceiver");
+        standbys[0].await_seen(Seen::Primary);
+        standbys[0].await_streaming("srv3");
+        assert_eq!(await_titled(&standbys[1].data, "postgres: walreceiver"), first);
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn a_monitor_ends_a_login_that_never_gets_an_answer() {
+    let former = TcpListener::bind("127.0.7.4:5999").unwrap();
+    let (cluster, standbys) = without_primary("127.0.7.4");
+    let _silent = former.accept().unwrap();
+    drop(former);
+    let (new, other) = (&standbys[0], &standbys[1]);
+    promote(&cluster, new, &["srv2"]);
+    new.stop_fast();
+    new.configure("listen_addresses = '127.0.7.4'");
+    new.write("pg_hba.conf", "local all all trust\nhost replication all 127.0.0.0/8 trust\n");
+    new.run_as_primary();
+    // The age of a process cannot be feigned.
+    for _ in 0..7 {
+        other.call("monitor").run().expect_code(0);
+        std::thread::sleep(Duration::from_secs(10));
+    }
+    new.await_streaming("srv3");
 }

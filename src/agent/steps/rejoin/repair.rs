@@ -17,7 +17,7 @@ use crate::instance::files::settings;
 use crate::instance::process::{processes, progress};
 use crate::instance::server::{replay, upstream};
 use crate::instance::wal::{history_files, reach, timelines};
-use crate::instance::{Session, position};
+use crate::instance::{Session, position, reconnection};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::lifecycle::overrides::{Override, abandoned_timeline};
@@ -140,6 +140,10 @@ pub(crate) fn repair_running(cx: &Context, session: &Session) -> Result<Option<C
         if condition.is_some() {
             return Ok(condition);
         }
+    }
+    let has_ended = reconnection::end_hanging_login(cx.instance(), session, deadline);
+    if has_ended {
+        log::warn!("the WAL receiver has not logged in to {} within a minute; starting another", primary.primary);
     }
     Ok(None)
 }
