@@ -4,7 +4,7 @@ use super::context::{Context, Outcome};
 use super::notes::Notes;
 use super::steps::election::{final_position, lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
-use super::steps::{follow, site, sync};
+use super::steps::{follow, site, standby_health, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::progress;
 use crate::instance::reconnection;
@@ -92,6 +92,14 @@ fn after_promotion(cx: &Context) {
     log::debug!(
         "verdict on whether the election is over: {is_decided}, from the timeline {reserved:?} after {before:?}"
     );
+    // A primary that is demoted and stays has sent whole records.
+    let planned = &cx.request.notification;
+    let is_switchover = planned.demote.iter().any(|node| !planned.stop.contains(node));
+    if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && !is_switchover) {
+        if let Err(failure) = standby_health::restart_at_torn_record(cx, primary, timeline) {
+            log::warn!("this standby may be slow to follow {primary}: {failure}");
+        }
+    }
     if let Some(timeline) = timeline.filter(|_| is_decided && !follow::follows_promoted(cx)) {
         let begun = reconnection::begin(cx.instance(), &cx.request.resource, timeline);
         begun.unwrap_or_else(|error| log::warn!("{error}; this standby may take seconds to reconnect"));

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lifecycle::monitor::STANDSTILL;
 use super::lifecycle::progress::STALLED;
-use crate::types::{History, Lsn, Position};
+use crate::types::{History, Lsn, Position, Timeline};
 
 /// How the timeline that a standby receives relates to the primary's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,6 +46,12 @@ impl Course {
             Course::Abandoned
         }
     }
+}
+
+/// The timeline of the `primary`'s history that begins exactly at the `end` of a standby's WAL, whose history is `ours`.
+pub(crate) fn timeline_after(ours: &History, end: Lsn, primary: &History) -> Option<Timeline> {
+    let next = primary.stretches().strip_prefix(ours.stretches())?.first()?;
+    (next.begin == end).then_some(next.timeline)
 }
 
 /// What keeps the startup process from replaying WAL that it has.
@@ -143,7 +149,6 @@ pub(crate) fn judge_receiver(flushed: Option<Progress>, now_ms: u64) -> Health {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Timeline;
 
     #[test]
     fn only_a_standby_that_gets_no_closer_for_no_good_reason_is_stalled() {
@@ -181,6 +186,15 @@ mod tests {
             let at = Position { timeline: Timeline(timeline), end: Lsn(end) };
             assert_eq!(Course::of(at, &primary), course, "{at}");
         }
+    }
+
+    #[test]
+    fn a_timeline_continues_only_the_wal_that_it_has_forked_from() {
+        let history = |timeline, text| History::of_file(Timeline(timeline), text).unwrap();
+        let primary = history(4, "1\t0/100\tx\n2\t0/200\tx\n");
+        let after = |ours, end| timeline_after(&history(2, ours), Lsn(end), &primary);
+        assert_eq!([0x1F8, 0x200, 0x208].map(|end| after("1\t0/100\tx\n", end)), [None, Some(Timeline(4)), None]);
+        assert_eq!(after("1\t0/180\tx\n", 0x200), None);
     }
 
     #[test]

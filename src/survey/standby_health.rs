@@ -73,7 +73,9 @@ pub(crate) fn replay(
         Ok(Startup::Replays) if replay::replay_waits_for_clients(instance) => return (Some(Hold::Query), None),
         Ok(Startup::Replays) => progress::watch_startup(instance),
         // The primary has flushed only a part of its last record.
-        Ok(Startup::WaitsForWal) if following.received >= Some(end) => return (None, None),
+        Ok(Startup::WaitsForWal) if following.received >= Some(end) && !waits_at_fork(instance, following) => {
+            return (None, None);
+        }
         Ok(Startup::WaitsForWal) => progress::watch_receiver(instance),
         // Nothing is restarted on a guess.
         Err(_) => return (None, None),
@@ -82,4 +84,10 @@ pub(crate) fn replay(
         return (None, Progress::after(None, replayed, end, now));
     }
     (None, progress)
+}
+
+/// Whether the standby has replayed nothing of the timeline that it receives, whose first record is always flushed whole.
+fn waits_at_fork(instance: &Instance, following: &Following) -> bool {
+    let Some(at) = position(following) else { return false };
+    timelines::lineage_of(instance, at.timeline).is_ok_and(|history| at.end <= history.last().begin)
 }

@@ -16,6 +16,6 @@ pub(crate) mod server;
 pub(crate) mod site;
 pub(crate) mod slots;
 pub(crate) mod standby;
-mod standby_health;
+pub(crate) mod standby_health;
 pub(crate) mod sync;
 pub(crate) mod warnings;

@@ -4,19 +4,26 @@ use std::time::Duration;
 
 use super::change::restart;
 use super::report::CALL;
+use super::server::relaunch::Launching;
 use super::server::takeover::Check;
-use super::server::{startup, stopping};
+use super::server::{startup, stopping, torn_record};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
 use crate::instance::process::marks::{self, Mark};
+use crate::instance::process::shutdown;
+use crate::instance::server::{connect, upstream};
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
+use crate::policy::lifecycle::stop::{Budget, budget};
 use crate::policy::standby_health::{Course, Facts, Health, Stall, judge, restarts};
 use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
-use crate::types::{Failure, Role};
+use crate::types::{Failure, NodeName, Role, Timeline};
+
+/// The time for stopping a standby that nobody can wait for, and the least that a restart is begun with.
+const BRIEF_STOP: Duration = Duration::from_secs(4);
 
 /// Judges this standby, and notes its progress for the next monitor.
 pub(super) fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
@@ -65,19 +72,60 @@ pub(super) fn restart_if_due(
     following: &Following,
     stall: Stall,
 ) -> Result<Option<Condition>, Failure> {
+    let Some(primary) = cx.primaries().promoted().or_warn(None) else { return Ok(None) };
+    if let Stall::Idle(_) = stall {
+        let restarted = restart_at_torn_record(cx, &primary.primary, primary.history.last().timeline)?;
+        if restarted.is_some() {
+            return Ok(restarted);
+        }
+    }
     let was_restarted_here = cx.notes.load().standby.restarted_at == following.replayed;
     if !restarts(stall, was_restarted_here) {
         return Ok(None);
     }
-    let Some(primary) = cx.primaries().promoted().or_warn(None) else { return Ok(None) };
-    // A server that waits for its disk cannot be stopped, and its node would be fenced for that.
-    if let Some(why) = volume::stuck_volume(cx.instance(), cx.deadline().at_most(CALL)) {
-        return Err(Failure::generic(why));
-    }
-    restart::check_files(cx, Some(session)).map_err(Failure::generic)?;
+    check_restart(cx, session)?;
     log::warn!("this standby's replay has stalled; restarting it to follow {}", primary.primary);
     cx.notes.change(|notes| (notes.standby.restarted_at, notes.standby.replay_progress) = (following.replayed, None));
     stopping::stop_for_restart(cx)?;
     startup::become_standby(cx, Check::Nothing)?;
     Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
+}
+
+/// Restarts a standby that would not get past a torn record at the fork, and returns its new condition.
+pub(crate) fn restart_at_torn_record(
+    cx: &Context,
+    primary: &NodeName,
+    timeline: Timeline,
+) -> Result<Option<Condition>, Failure> {
+    let deadline = cx.deadline().at_most(CALL);
+    let Ok(session) = connect::connect(cx.instance(), deadline) else { return Ok(None) };
+    let following = upstream::following(&session, None, deadline).map_err(Failure::of)?;
+    // The usual failover ends here, without reading any WAL.
+    if following.paused || following.received <= following.replayed {
+        return Ok(None);
+    }
+    let Some(lacking) = torn_record::find(cx, primary, timeline) else { return Ok(None) };
+    check_restart(cx, &session)?;
+    log::info!("this standby waits for the rest of a record that {primary} does not have; restarting it");
+    let launching = Launching::on_course(cx);
+    // After a promotion the address waits for this, so a long restartpoint is cut short.
+    let time = BRIEF_STOP.min(cx.deadline().remaining() / 2);
+    let kill = cx.deadline().remaining() / 2;
+    shutdown::stop(cx.instance(), Budget { kill, ..budget(time) }, &[], &|| false).map_err(Failure::of)?;
+    torn_record::supply(cx, lacking);
+    startup::launch_standby(cx, Check::Nothing, launching)?;
+    Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
+}
+
+/// A stalled standby still votes and serves reads, so it is stopped only if it will start again.
+fn check_restart(cx: &Context, session: &Session) -> Result<(), Failure> {
+    // A server that waits for its disk cannot be stopped, and its node would be fenced for that.
+    if let Some(why) = volume::stuck_volume(cx.instance(), cx.deadline().at_most(CALL)) {
+        return Err(Failure::generic(why));
+    }
+    restart::check_files(cx, Some(session)).map_err(Failure::generic)?;
+    if cx.deadline().remaining() < BRIEF_STOP {
+        return Err(Failure::generic("too little time is left; if that lasts, raise the monitor's timeout"));
+    }
+    Ok(())
 }

@@ -11,6 +11,7 @@ pub mod reach;
 pub mod records;
 pub mod segments;
 pub mod timelines;
+pub(crate) mod torn_record;
 pub mod unarchived;
 
 // The paths of earlier releases.

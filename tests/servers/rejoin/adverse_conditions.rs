@@ -112,44 +112,6 @@ fn an_instance_is_rewound_to_an_idle_primary_and_serves_reads() {
     assert_eq!(old.seen(), Seen::Standby);
 }
 
-/// A record begins in the last segment that the standby has, all of which it has, and goes on in the next. The new primary's timeline begins where
-/// the record does.
-#[test]
-#[ignore = "long"]
-fn a_standby_that_has_a_part_of_a_record_up_to_a_segments_end_follows_an_idle_primary() {
-    let cluster = Cluster::new();
-    cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
-    let (old, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
-    let [new, behind] = &standbys[..] else { panic!("two standbys") };
-    old.sql("create table rows (n int)");
-    for standby in &standbys {
-        old.await_streaming(&standby.name);
-        standby.crash();
-    }
-    let segment = format!("pg_wal/{}", old.sql("select pg_walfile_name(pg_current_wal_insert_lsn())"));
-    old.sql("select pg_logical_emit_message(true, '', repeat('x', 20000000))");
-    old.crash();
-    cluster.take_address_away();
-    fs::copy(old.data.join(&segment), behind.data.join(&segment)).unwrap();
-    new.run_as_standby();
-    promote(&cluster, new, &["srv2"]);
-    cluster.attributes.set_running(&["srv3"]);
-    behind.call("start").timeout(60_000).run_to_the_end().expect_code(0);
-    let log = format!("/var/log/pgbaton/{}.log", cluster.resource);
-    wait_until("it follows", || {
-        new.call("monitor").run().expect_code(8);
-        // An older release does not wait but fails, which the agent does not see; pgbaton-versions(7) has this cure.
-        if fs::read_to_string(&log).unwrap().matches("ahead of the WAL flush position").count() > 20 {
-            new.sql("select pg_switch_wal()");
-        }
-        // Version 15.20 ends at the place once ("could not open file"), and is started again.
-        if behind.call("monitor").run().code != 0 {
-            behind.call("start").timeout(60_000).run_to_the_end().expect_code(0);
-        }
-        new.sql("select count(*) from pg_stat_replication where replay_lsn = pg_current_wal_lsn()") == "1"
-    });
-}
-
 #[test]
 fn a_restored_backup_is_not_started_as_a_standby_before_a_person_has_said_so() {
     let cluster = Cluster::new();

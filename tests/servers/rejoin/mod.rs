@@ -6,5 +6,6 @@ mod from_backup;
 mod kept_data;
 mod rewind_and_clone;
 mod tablespaces;
+mod torn_record;
 mod unarchived_wal;
 mod used_directories;

@@ -8,7 +8,7 @@ use super::{marker, worker};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::final_position;
-use crate::agent::steps::server::overrides;
+use crate::agent::steps::server::{overrides, torn_record};
 use crate::instance::files::data_directory;
 use crate::instance::rejoin::supervisor;
 use crate::policy::lifecycle::overrides::Override;
@@ -45,7 +45,7 @@ enum Compared {
     /// There is no primary.
     NoPrimary,
     /// This instance can follow the primary.
-    CanFollow,
+    CanFollow(Record),
     /// This instance cannot follow the primary.
     Trouble(Trouble, Record),
 }
@@ -149,7 +149,12 @@ fn prepare_stopped(cx: &Context, old: Option<&Plan>) -> Result<Preparation, Fail
         }
         Compared::NoPrimary if old.is_some_and(|old| old.done_before().is_some()) => None,
         Compared::NoPrimary => overrides::prepare_start_without_primary(cx, false),
-        Compared::CanFollow => None,
+        Compared::CanFollow(primary) => {
+            if let Some(lacking) = torn_record::find(cx, &primary.primary, primary.history.last().timeline) {
+                torn_record::supply(cx, lacking);
+            }
+            None
+        }
     };
     if old.is_some() {
         log::info!("this instance can be started now; cancelling the planned rejoin");
@@ -185,7 +190,7 @@ fn compare_with_primary(cx: &Context, old: Option<&Plan>) -> Result<Compared, Fa
     match trouble {
         Some(trouble) if cx.primaries().is_promoted(&primary.primary)? => Ok(Compared::Trouble(trouble, primary)),
         Some(_) => Ok(Compared::NoPrimary),
-        None => Ok(Compared::CanFollow),
+        None => Ok(Compared::CanFollow(primary)),
     }
 }
 

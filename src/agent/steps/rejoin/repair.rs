@@ -11,6 +11,7 @@ use crate::agent::steps::server::overrides::{self, QUESTIONS};
 use crate::agent::steps::server::relaunch::{self, Launching};
 use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::server::{startup, stopping};
+use crate::agent::steps::standby_health;
 use crate::cluster::state;
 use crate::instance::directories::restored;
 use crate::instance::files::settings;
@@ -145,7 +146,10 @@ pub(crate) fn repair_running(cx: &Context, session: &Session) -> Result<Option<C
     if has_ended {
         log::warn!("the WAL receiver has not logged in to {} within a minute; starting another", primary.primary);
     }
-    Ok(None)
+    if trouble.is_some() {
+        return Ok(None);
+    }
+    standby_health::restart_at_torn_record(cx, &primary.primary, primary.history.last().timeline)
 }
 
 /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before

@@ -7,4 +7,5 @@ pub(crate) mod rollback;
 pub(crate) mod startup;
 pub(crate) mod stopping;
 pub(crate) mod takeover;
+pub(crate) mod torn_record;
 pub(crate) mod unarchived;

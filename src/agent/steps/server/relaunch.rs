@@ -37,8 +37,8 @@ pub(crate) struct Launching {
     pub(super) without_upstream: bool,
     /// Settings that are lower than the primary's; the server is started with the primary's values.
     pub(super) raised: Vec<Lower>,
-    /// It was the cluster's only primary a moment ago and shut down cleanly: there is no primary to compare it with.
-    pub(super) handed_over: bool,
+    /// It need not be compared with a primary: that was just done, or it was the only primary a moment ago.
+    pub(super) is_compared: bool,
     /// It is not launched within a promotion, which has written the `synchronous_standby_names` that it needs.
     pub(super) stays_standby: bool,
 }
@@ -46,7 +46,12 @@ pub(crate) struct Launching {
 impl Launching {
     /// For the restart of the only primary after its clean shutdown.
     pub(crate) fn after_handing_over() -> Launching {
-        Launching { handed_over: true, ..Launching::default() }
+        Launching { is_compared: true, ..Launching::default() }
+    }
+
+    /// For the restart of a running standby whose WAL is known to lead to the primary's timeline.
+    pub(crate) fn on_course(cx: &Context) -> Launching {
+        Launching { is_compared: true, without_archive: overrides::runs_without_archive(cx), ..Launching::default() }
     }
 
     /// Whether this promotion, or the one before it, has given up the archive.

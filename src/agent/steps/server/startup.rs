@@ -44,7 +44,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
         let step = start::next(&found.state);
         log::debug!("verdict on the start: {step:?}, from {:?}", found.state);
         let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
-        if is_down && launched.server.is_none() && !launched.handed_over {
+        if is_down && launched.server.is_none() && !launched.is_compared {
             takeover::await_volumes(cx, check)?;
             refuse_unfinished_restore(cx, check)?;
             match rejoin::entry::prepare(cx)? {
