@@ -1,5 +1,6 @@
 //! The processes of the running instance: finding them, the options they were started with, and signalling them.
 
+use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
@@ -94,6 +95,11 @@ pub fn is_upgraded(instance: &Instance, pid: i32) -> bool {
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
 pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
     of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))
+}
+
+/// The backends of the clients that have logged in.
+pub(in crate::instance) fn logged_in(instance: &Instance) -> BTreeSet<i32> {
+    of(instance).all().into_iter().filter(|pid| super::procfs::is_logged_in(&title(*pid))).collect()
 }
 
 /// The configuration overrides that the server runs with; `None` also when no postmaster is alive.

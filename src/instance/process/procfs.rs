@@ -37,6 +37,14 @@ pub(in crate::instance) fn is_client(title: &str) -> bool {
     words.clone().any(|word| word == "[local]" || has_port(word)) && words.all(|word| word != "walsender")
 }
 
+/// Whether this is the title of a client backend whose login is complete. With `update_process_title` off, the title ends
+/// with the host throughout.
+pub(super) fn is_logged_in(title: &str) -> bool {
+    let last = title.split_whitespace().last().unwrap_or_default();
+    let is_login = matches!(last, "initializing" | "authentication" | "startup") || is_waiting_login(title);
+    is_client(title) && !is_login && !is_client(last)
+}
+
 /// The states of a process that has ended.
 const ENDED: [char; 3] = ['Z', 'X', 'x'];
 

@@ -82,7 +82,7 @@ pub(super) fn log_in(
         Err(SqlError::Timeout(..)) if processes::login_waits_for_lock(instance) => {
             Err(SqlError::Refused(LOCKED.to_owned()))
         }
-        Err(SqlError::Timeout(..)) => session.receive(deadline),
+        Err(SqlError::Timeout(..)) => await_slow_login(instance, &session, deadline),
         connected => connected,
     };
     timing.end(|| connected.as_ref().map_or_else(failed, |_| "connected".to_owned()));
@@ -92,6 +92,20 @@ pub(super) fn log_in(
             Err(refusal_in_first_reply(instance, &login).unwrap_or(error))
         }
         Err(error) => Err(error),
+    }
+}
+
+/// Among thousands of clients that reconnect, a login may outlast any patience. A server that has admitted others
+/// meanwhile is alive, and a restart would only make them all begin again.
+fn await_slow_login(instance: &Instance, session: &Session, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
+    let before = processes::logged_in(instance);
+    // Looking at so many processes takes a while, and the action has yet to answer.
+    match session.receive(deadline.at_most(deadline.remaining() / 2)) {
+        Err(SqlError::Timeout(..)) if !processes::logged_in(instance).is_subset(&before) => {
+            Err(SqlError::Refused("it is busy with other clients' logins; have them use a pool".to_owned()))
+        }
+        Err(SqlError::Timeout(..)) => session.receive(deadline),
+        connected => connected,
     }
 }
 

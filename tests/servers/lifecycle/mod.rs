@@ -13,6 +13,7 @@ mod other_users;
 mod reconnection;
 mod refused_login;
 mod reload;
+mod slow_logins;
 mod standby_health;
 mod states;
 mod validate;
