@@ -69,6 +69,12 @@ pub fn streams_from(session: &Session, host: &str, deadline: Deadline) -> Result
     session.is_true(&sql, deadline)
 }
 
+/// How far the WAL receiver has written (13 and newer). It begins each stream at the start of a segment, so this may be
+/// less than the standby has.
+pub(crate) fn written(session: &Session, deadline: Deadline) -> Option<Lsn> {
+    session.value("select written_lsn from pg_stat_wal_receiver", deadline).ok()??.parse().ok()
+}
+
 /// The server's `primary_conninfo`; `None` when the role may not see it.
 ///
 /// # Errors

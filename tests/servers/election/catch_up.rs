@@ -2,6 +2,9 @@
 //! they were, wherever the agent was killed.
 
 use std::fs;
+use std::io::{self, Read, Write};
+use std::net::TcpListener;
+use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,6 +98,40 @@ fn what_is_missing_is_fetched_from_the_node_that_may_not_be_promoted() {
     case.assert_settings_are_back();
     case.cluster.move_address_to(&case.behind);
     case.behind.await_streaming("srv2");
+}
+
+/// Relays one connection to the node's server, which gets to send about a megabyte a second.
+fn narrow_link(address: &str, to: &Node) {
+    let (listener, socket) = (TcpListener::bind((address, 5999)).unwrap(), to.sockets.join(".s.PGSQL.5999"));
+    std::thread::spawn(move || {
+        let (mut client, mut server) = (listener.accept().unwrap().0, UnixStream::connect(socket).unwrap());
+        let (mut requests, mut to_server) = (client.try_clone().unwrap(), server.try_clone().unwrap());
+        std::thread::spawn(move || io::copy(&mut requests, &mut to_server));
+        let mut bytes = vec![0; 64 << 10];
+        while let Ok(length @ 1..) = server.read(&mut bytes) {
+            std::thread::sleep(Duration::from_micros(length as u64));
+            if client.write_all(&bytes[..length]).is_err() {
+                break;
+            }
+        }
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn a_fetch_over_a_narrow_link_outlasts_the_segment_that_is_sent_again() {
+    let (cluster, primary, best, behind) = three_nodes();
+    primary.sql("select pg_switch_wal()");
+    primary.sql("select pg_logical_emit_message(true, '', repeat('x', 12000000))");
+    primary.await_streaming("srv3");
+    behind.stop_fast();
+    primary.sql("create table late as select 1");
+    primary.await_streaming("srv2");
+    narrow_link("127.0.8.1", &best);
+    cluster.attributes.set_address("srv2", "127.0.8.1");
+    let case = Behind::after_crash(cluster, &primary, best, behind, "");
+    case.insist().timeout(60_000).promote().expect_code(0);
+    assert_eq!(case.behind.sql(ROWS), "1");
 }
 
 #[test]

@@ -72,6 +72,7 @@ fn unblock_until_fetched(
     let mut pace = Pace::up_to(Duration::from_millis(50));
     let (mut looked, mut reported, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
     let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
+    let mut resent = None;
     let mut watch = progress::watch_startup(cx.instance());
     loop {
         // Reading the files may be slow, and the result reflects the moment when it began.
@@ -86,6 +87,11 @@ fn unblock_until_fetched(
         }
         if looked.elapsed() >= BETWEEN_LOOKS {
             looked = Instant::now();
+            // On a narrow link, it takes long to be sent the beginning of the last segment again.
+            let written = session.and_then(|session| upstream::written(session, deadline)).filter(|at| *at < end);
+            if written > resent {
+                (resent, moved) = (written, Instant::now());
+            }
             if !is_still_there(cx, from, deadline) {
                 log::warn!("{from} left the election while its WAL was being fetched, at {end}");
                 return Ok(false);
