@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::instance::files::data_directory;
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::process::progress;
 use crate::instance::server::loaded;
@@ -69,8 +70,7 @@ pub(crate) fn replay(
     // One record may take minutes to replay, as that of CREATE DATABASE, or to arrive.
     let watch = match replay::startup(session, deadline) {
         Ok(Startup::Held(hold)) => return (Some(hold), None),
-        // Before version 13 a conflict has no wait event.
-        Ok(Startup::Replays) if replay::replay_waits_for_clients(instance) => return (Some(Hold::Query), None),
+        Ok(Startup::Replays) if may_wait_for_query(instance) => return (Some(Hold::Query), None),
         Ok(Startup::Replays) => progress::watch_startup(instance),
         // The primary has flushed only a part of its last record.
         Ok(Startup::WaitsForWal) if following.received >= Some(end) && !waits_at_fork(instance, following) => {
@@ -90,4 +90,11 @@ pub(crate) fn replay(
 fn waits_at_fork(instance: &Instance, following: &Following) -> bool {
     let Some(at) = position(following) else { return false };
     timelines::lineage_of(instance, at.timeline).is_ok_and(|history| at.end <= history.last().begin)
+}
+
+/// Before version 13 a conflict has no wait event, and shows only in a title, which may be switched off.
+fn may_wait_for_query(instance: &Instance) -> bool {
+    let is_hidden =
+        data_directory::major_version(instance) == Some(12) && progress::streams_by_title(instance).is_none();
+    is_hidden || replay::replay_waits_for_clients(instance)
 }

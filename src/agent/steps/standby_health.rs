@@ -11,7 +11,7 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
 use crate::instance::process::marks::{self, Mark};
-use crate::instance::process::shutdown;
+use crate::instance::process::{progress, shutdown};
 use crate::instance::server::{connect, upstream};
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
@@ -82,6 +82,10 @@ pub(super) fn restart_if_due(
     let was_restarted_here = cx.notes.load().standby.restarted_at == following.replayed;
     if !restarts(stall, was_restarted_here) {
         return Ok(None);
+    }
+    // That may be a tablespace's, or a read that hangs while writes work.
+    if matches!(stall, Stall::Idle(_)) && progress::follower_waits_for_disk(cx.instance()) {
+        return Err(Failure::generic("it waits for a disk, which no restart cures"));
     }
     check_restart(cx, session)?;
     log::warn!("this standby's replay has stalled; restarting it to follow {}", primary.primary);

@@ -132,6 +132,11 @@ pub fn suspended_follower(instance: &Instance) -> Option<(i32, String)> {
     Some((pid, title(pid)))
 }
 
+/// Whether the WAL receiver or the startup process is in a wait that no signal ends.
+pub(crate) fn follower_waits_for_disk(instance: &Instance) -> bool {
+    titled(instance, &["startup", "walreceiver"]).into_iter().filter_map(Stat::of_live).any(|stat| stat.state == 'D')
+}
+
 /// Terminates the slot synchronization worker (17 and newer). A promotion waits for it, while it waits for the lost
 /// primary (`ShutDownSlotSync` in slotsync.c).
 pub fn terminate_slot_sync(instance: &Instance) {
