@@ -74,15 +74,9 @@ pub(super) fn look(
         order: rows.order,
         failures: all_of(healing.failures, state.failures),
         power_lost: before.power_lost(lab),
-        panics: lab.nodes().into_iter().map(|node| (node.clone(), panics(lab, &node))).collect(),
         kept: before.kept_since(lab).iter().map(|kept| kept_aside(lab, kept, clients)).collect(),
         manual_steps: healing.manual_steps,
     }
-}
-
-fn panics(lab: &Lab, node: &str) -> Vec<String> {
-    let log = lab.server_log(node).unwrap_or_default();
-    log.lines().filter_map(|line| line.split_once("PANIC:  ")).map(|(_, message)| message.to_owned()).collect()
 }
 
 /// That it could not be looked at is no finding.

@@ -79,7 +79,6 @@ fn empty(survivor: &str) -> MadeUp {
         order: BTreeMap::new(),
         failures: Vec::new(),
         power_lost: Vec::new(),
-        panics: BTreeMap::new(),
         kept: Vec::new(),
         manual_steps: Vec::new(),
         neighbour: Vec::new(),
@@ -387,10 +386,6 @@ impl MadeUp {
 
     pub(super) fn no_power_lost(self) -> Self {
         self.with(|round| round.aftermath.power_lost.clear())
-    }
-
-    pub(super) fn panicked(self, node: &str, message: &str) -> Self {
-        self.with(|round| round.aftermath.panics.entry(node.to_owned()).or_default().push(message.to_owned()))
     }
 
     pub(super) fn power_lost(self, node: &str) -> Self {

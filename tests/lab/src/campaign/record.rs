@@ -199,9 +199,6 @@ pub(crate) struct Aftermath {
     pub failures: Vec<String>,
     /// Nodes that lost their power in this round, by fault or by fencing.
     pub power_lost: Vec<String>,
-    /// By node, the PANIC messages in the server's log, those of earlier rounds included.
-    #[serde(default)]
-    pub panics: BTreeMap<String, Vec<String>>,
     pub kept: Vec<KeptAside>,
     /// What a person would have had to do, as the agent's documentation says, and the harness did.
     pub manual_steps: Vec<String>,

@@ -15,7 +15,6 @@
 //! | the agent killed | the action in which it was |
 //! | power loss, by fault or by fencing | what was going on; but no start: that comes after the power |
 //! | any that has a node promoted | `pgsqlms` only: a promotion refused, for a better candidate or a successor that lacks something; it fails so to have Pacemaker choose again |
-//! | the same | a failed monitor of a standby on which PostgreSQL panicked for want of the new timeline's first segment |
 //! | any that ends a primary | `pgsql` only: a start that its PGSQL.lock forbids; to remove that by hand is what it is for |
 //! | any, under the agent's `sync` | on any node a promote that was refused, when the record was seen not to be covered or the gate of `sync=strict` could not open |
 //! | anything else | nothing: the agent has to bear it |
@@ -36,7 +35,6 @@ const ANY: &[&str] = &["monitor", "notify", "start", "promote", "demote", "stop"
 const WHILE_IT_CANNOT_WRITE: &[&str] = &["monitor", "start", "promote"];
 const START: &[&str] = &["start"];
 const NOTHING: &[&str] = &[];
-const SEGMENT_SIZE: u64 = 16 << 20;
 /// Bytes of lag that no healthy standby has.
 const MAY_BE_REMOVED: u64 = 256 << 20;
 /// What `promote` says when another node has more WAL.
@@ -121,21 +119,7 @@ pub(super) fn is_explained(case: &Case<'_>, failure: &str) -> bool {
         || (is_full && is_refused(REFUSAL))
         || (operation == "promote" && banned.any(|banned| lead(failure, banned, node) >= Some(MAY_BE_REMOVED)))
         || (has_lost_power && WHILE_IT_LOSES_POWER.contains(&operation))
-        || (database == Database::First && operation == "monitor" && has_panicked_at_fork(case, node))
         || hits.any(|strike| explains(strike.kind).contains(&operation))
-}
-
-/// A fault of PostgreSQL, which occurs without any agent; pgbaton-failures(7) has it among the limits. A standby whose
-/// WAL ends within a record at the end of a segment requests the new timeline from the next segment on. It goes back
-/// to the fork then, but `RequestXLogStreaming` (walreceiverfuncs.c) keeps `flushedUpto`, so it opens a segment that
-/// it has not received.
-fn has_panicked_at_fork(case: &Case<'_>, node: &str) -> bool {
-    let Some(panics) = case.round.aftermath.panics.get(node) else { return false };
-    case.round.promotions.iter().filter(|promotion| promotion.node != node).any(|promotion| {
-        let (high, low) = (promotion.fork >> 32, promotion.fork & 0xFFFF_FFFF);
-        let segment = format!("{:08X}{high:08X}{:08X}", promotion.timeline, low / SEGMENT_SIZE);
-        panics.contains(&format!("could not open file \"pg_wal/{segment}\": No such file or directory"))
-    })
 }
 
 /// By how many bytes one node is ahead of another, in a refusal that says `srv1 has 1/E00087D0` of both.

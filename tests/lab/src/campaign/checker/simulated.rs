@@ -253,7 +253,6 @@ fn blank(number: usize, began: Micros) -> Round {
         order: BTreeMap::new(),
         failures: Vec::new(),
         power_lost: Vec::new(),
-        panics: BTreeMap::new(),
         kept: Vec::new(),
         manual_steps: Vec::new(),
         neighbour: Vec::new(),

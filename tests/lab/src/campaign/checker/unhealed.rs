@@ -121,21 +121,6 @@ mod tests {
     }
 
     #[test]
-    fn only_a_standbys_panic_at_the_new_timelines_first_segment_is_explained() {
-        let case = |panicked: &str, segment: &str, action: &str| {
-            let message = format!("could not open file \"pg_wal/{segment}\": No such file or directory");
-            count(&failover(Kind::PowerLossOne).panicked(panicked, &message).failure(&format!("{action}: error ''")))
-        };
-        let (first, monitor) = ("000000020000000000000005", "pgsql_monitor_4000 on db3");
-        assert_eq!(case("db3", first, monitor), 0);
-        assert_eq!(case("db3", "000000020000000000000006", monitor), 1, "another segment");
-        assert_eq!(case("db3", "000000010000000000000005", monitor), 1, "another timeline");
-        assert_eq!(case("db1", first, monitor), 1, "another node");
-        assert_eq!(case("db3", first, "pgsql_start_0 on db3"), 1, "the restart has to work");
-        assert_eq!(case("db2", first, "pgsql_monitor_3000 on db2"), 1, "the new primary");
-    }
-
-    #[test]
     fn a_killed_agent_explains_any_action_there() {
         let case = || failover(Kind::KillAgent).no_power_lost();
         assert_eq!(count(&case().failure("pgsql_start_0 on db1: error ''")), 0);
