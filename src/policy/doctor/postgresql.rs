@@ -56,11 +56,21 @@ pub(crate) fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let (grade, when) =
             if numbers().min() < of_primary { (Grade::Error, "") } else { (Grade::Warning, "after a failover ") };
         let all = in_words(&groups);
-        let too_high = above_another_standby(facts, &facts.values(name, sheet));
+        let values = facts.values(name, sheet);
+        let too_high = above_another_standby(facts, &values);
+        let is_pending = |node: &NodeName| {
+            facts.overview.status.member(node.as_str()).is_some_and(|it| facts.published.pending(it).contains(&name))
+        };
+        let is_being_lowered = values.iter().all(|(node, value)| value.parse() != Ok(highest) || is_pending(node));
         let finding =
             sheet.add(grade, format!("{name} is {all}: {when}a standby with less than the primary stops replaying"));
         too_high.iter().for_each(|node| _ = finding.about(node));
-        finding.cure(format!("{} && {} restart --pending", facts.set(name, &highest.to_string()), facts.program));
+        let restart = format!("{} restart --pending", facts.program);
+        if is_being_lowered {
+            finding.cure(restart);
+        } else {
+            finding.cure(format!("{} && {restart}", facts.set(name, &highest.to_string())));
+        }
     }
     Ok(())
 }
