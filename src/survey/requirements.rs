@@ -76,10 +76,11 @@ pub(crate) fn complaints_of_start(node: &Node) -> Vec<Failure> {
         node.instance.configured_owner().err().map(|e| installed(e.to_string())).into_iter().collect();
     failures.extend(data_directory::missing(&node.instance).map(installed));
     if failures.is_empty() {
-        failures.extend(
-            complaint_of_version(node.instance.data_directory(), &data_directory::version(&node.instance))
-                .map(installed),
-        );
+        let of_version = match data_directory::read_version(&node.instance) {
+            Ok(version) => complaint_of_version(node.instance.data_directory(), &version),
+            Err(why) => Some(why),
+        };
+        failures.extend(of_version.map(installed));
         failures.extend(data_directory::refuse_another(&node.instance, node.deadline).err().map(installed));
     }
     if node.parameters.recovery_template.is_some() {

@@ -3,17 +3,29 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use super::io::read_small;
+use super::io::{is_absence, read_small, unreadable};
 use super::layout::{is_in_use, was_abandoned};
 use super::settings;
 use crate::instance::{Instance, LOST_AND_FOUND};
 use crate::sys::Deadline;
 
-/// The major version of the data directory, as written in `PG_VERSION`.
+const CHECK: &str = "check that file and its volume";
+
+/// The major version of the data directory, as written in `PG_VERSION`; empty if that cannot be read.
 #[must_use]
 pub fn version(instance: &Instance) -> String {
     let text = read_small(&instance.data_directory().join("PG_VERSION"));
     text.unwrap_or_default().trim().to_owned()
+}
+
+/// The same, or why it is not known.
+pub(crate) fn read_version(instance: &Instance) -> Result<String, String> {
+    let path = instance.data_directory().join("PG_VERSION");
+    let text = read_small(&path).map_err(|error| format!("{}; {CHECK}", unreadable(&path, &error)))?;
+    if !text.trim().starts_with(|c: char| c.is_ascii_digit()) {
+        return Err(format!("{} holds no version; {CHECK}", path.display()));
+    }
+    Ok(text.trim().to_owned())
 }
 
 /// The major version as a number, if `PG_VERSION` holds one.
@@ -28,7 +40,7 @@ pub fn is_empty(instance: &Instance) -> bool {
     let data = instance.data_directory();
     match std::fs::read_dir(data) {
         Ok(_) => !is_in_use(data),
-        Err(_) => !data.exists() && data.parent().is_some_and(Path::is_dir),
+        Err(error) => is_absence(&error) && !data.exists() && data.parent().is_some_and(Path::is_dir),
     }
 }
 
@@ -36,7 +48,13 @@ pub fn is_empty(instance: &Instance) -> bool {
 #[must_use]
 pub fn missing(instance: &Instance) -> Option<String> {
     let data = instance.data_directory();
-    if !data.join("PG_VERSION").is_file() {
+    let path = data.join("PG_VERSION");
+    let has_version = match std::fs::metadata(&path) {
+        Ok(found) => found.is_file(),
+        Err(error) if is_absence(&error) => false,
+        Err(error) => return Some(format!("{}; {CHECK}", unreadable(&path, &error))),
+    };
+    if !has_version {
         if was_abandoned(data) {
             return Some(format!(
                 "{} is half rewound or cloned, and its rejoin was ended by 'pgbaton abandon'; put a copy of the database \

@@ -19,6 +19,24 @@ pub(in crate::instance) fn read_small(path: &Path) -> io::Result<String> {
     read_up_to(path, LIMIT)
 }
 
+/// Like [`read_small`], for a file that need not exist. The error has the path and the system's words.
+pub(in crate::instance) fn read_if_there(path: &Path) -> Result<Option<String>, String> {
+    match read_small(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if is_absence(&error) => Ok(None),
+        Err(error) => Err(unreadable(path, &error)),
+    }
+}
+
+/// Whether the error proves that there is no such file. Any other leaves that open.
+pub(in crate::instance) fn is_absence(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+}
+
+pub(in crate::instance) fn unreadable(path: &Path, error: &io::Error) -> String {
+    format!("cannot read {}: {error}", path.display())
+}
+
 /// Like [`read_small`], with a limit in bytes.
 pub(in crate::instance) fn read_up_to(path: &Path, limit: u64) -> io::Result<String> {
     read_bytes(path, limit).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
@@ -28,7 +46,7 @@ pub(in crate::instance) fn read_up_to(path: &Path, limit: u64) -> io::Result<Str
 pub(in crate::instance) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let file = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
     if !file.metadata()?.is_file() {
-        return Err(ErrorKind::InvalidInput.into());
+        return Err(io::Error::new(ErrorKind::InvalidInput, "not a regular file"));
     }
     // With no capacity, the first read would fetch only 32 bytes.
     let mut bytes = Vec::with_capacity(LIMIT as usize);

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use super::io::beside;
+use super::io::{beside, is_absence};
 
 /// Distinguishes an instance from a later one at the same path, by a directory that PostgreSQL creates once and no
 /// rewind recreates. Its inode number may be reused, so its creation time is included where the file system records it.
@@ -55,7 +55,10 @@ pub(in crate::instance) fn first_foreign(directory: &Path) -> Option<String> {
     first(directory, |name| !is_name(&name.to_string_lossy()))
 }
 
-/// Whether a directory holds anything besides the agent's staging directories.
+/// Whether a directory holds anything besides the agent's staging directories. One that cannot be listed may.
 pub(in crate::instance) fn is_in_use(directory: &Path) -> bool {
-    first_foreign(directory).is_some()
+    match fs::read_dir(directory) {
+        Ok(mut found) => !found.all(|entry| entry.is_ok_and(|it| is_name(&it.file_name().to_string_lossy()))),
+        Err(error) => !is_absence(&error),
+    }
 }

@@ -10,12 +10,13 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 
 use nix::fcntl::{AT_FDCWD, AtFlags};
 use nix::unistd::{AccessFlags, faccessat};
 
 use super::as_owner::{self, AsOwnerError};
-use super::io::{beside, read_small, replace};
+use super::io::{beside, read_if_there, replace};
 use super::layout::identity;
 use crate::instance::Instance;
 use crate::sys::Deadline;
@@ -130,7 +131,14 @@ fn directory(data: &Path) -> Option<String> {
 }
 
 fn read(data: &Path) -> Promise {
-    read_small(&promise_path(data)).map_or_else(|_| Promise::default(), |text| parse(&text))
+    static TOLD: Once = Once::new();
+    match read_if_there(&promise_path(data)) {
+        Ok(text) => parse(&text.unwrap_or_default()),
+        Err(why) => {
+            TOLD.call_once(|| log::warn!("{why}; only the cluster's records tell who has created a timeline"));
+            Promise::default()
+        }
+    }
 }
 
 fn write(data: &Path, promise: &Promise) -> io::Result<()> {

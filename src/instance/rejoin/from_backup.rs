@@ -14,7 +14,9 @@ use crate::instance::directories::outside::{self, Outside, Places};
 use crate::instance::directories::paths::{entries, resolve};
 use crate::instance::directories::staging::Staging;
 use crate::instance::directories::{own_files, restored, tree};
-use crate::instance::files::io::{create_directories, read_bytes, read_small, remove_file, sync_directory};
+use crate::instance::files::io::{
+    create_directories, is_absence, read_bytes, read_if_there, remove_file, sync_directory, unreadable,
+};
 use crate::instance::files::{auto_conf, layout, settings};
 use crate::instance::process::shell;
 use crate::policy::restore::{TIMELINE_VARIABLE, is_on_history, start_of, with_archive_command, without_recovery};
@@ -115,7 +117,8 @@ pub(in crate::instance) fn adopt(
     if let Some(name) = needed.iter().find(|name| !copy.join(name).is_file()) {
         return Err(format!("the command has left no {name} in %p; it must restore a base backup there"));
     }
-    let control = read_bytes(&copy.join("global/pg_control"), 8192).unwrap_or_default();
+    let path = copy.join("global/pg_control");
+    let control = read_bytes(&path, 8192).map_err(|error| unreadable(&path, &error))?;
     let theirs = control.first_chunk().map_or(0, |bytes| u64::from_ne_bytes(*bytes)).to_string();
     if !system.is_empty() && theirs != system {
         return Err(format!("the backup has system identifier {theirs}, not {system}; correct the command"));
@@ -138,14 +141,17 @@ pub(in crate::instance) fn adopt(
 
 /// Barman cannot change a file that is not in UTF-8, so such a one needs nothing.
 fn restore_archive_command(file: &Path) -> io::Result<()> {
-    let Ok(text) = fs::read_to_string(file) else { return Ok(()) };
+    let text = match fs::read_to_string(file) {
+        Err(error) if is_absence(&error) || error.kind() == io::ErrorKind::InvalidData => return Ok(()),
+        text => text?,
+    };
     let own = with_archive_command(&text);
     if own == text { Ok(()) } else { fs::write(file, own) }
 }
 
 fn with_tablespaces(copy: &Path, staging: &Staging, known: &Places) -> Result<Places, String> {
     let (mut places, cure) = (known.clone(), "the command must map each tablespace to LOCATION/%s");
-    let mapped = read_small(&copy.join("tablespace_map")).unwrap_or_default().lines().count();
+    let mapped = read_if_there(&copy.join("tablespace_map"))?.unwrap_or_default().lines().count();
     if mapped > entries(&copy.join("pg_tblspc")).len() {
         return Err(format!("pg_tblspc lacks a link that tablespace_map names; {cure}"));
     }
@@ -184,7 +190,7 @@ pub(super) fn require_history(copy: &Path, ask: &dyn Fn(&str) -> Result<String, 
     let mut fields = identified.split('|').skip(1);
     let mut parse = || Some(Position { timeline: fields.next()?.parse().ok()?, end: fields.next()?.parse().ok()? });
     let theirs = parse().ok_or("the primary names no position")?;
-    let label = read_small(&copy.join("backup_label")).unwrap_or_default();
+    let label = read_if_there(&copy.join("backup_label"))?.unwrap_or_default();
     let (timeline, start) = start_of(&label).ok_or("its backup_label names no position")?;
     if timeline != theirs.timeline {
         let answer = ask(&format!("TIMELINE_HISTORY {}", theirs.timeline))?;

@@ -14,7 +14,7 @@ use crate::instance::Instance;
 use crate::instance::directories::paths::resolve;
 use crate::instance::directories::staging::Staging;
 use crate::instance::files::control;
-use crate::instance::files::io::{create_directories, create_new, read_bytes, sync_parent};
+use crate::instance::files::io::{create_directories, create_new, read_bytes, sync_parent, unreadable};
 use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::source::Source;
 use crate::policy::upgrade::linking::{self, main_segment};
@@ -114,7 +114,8 @@ fn refuse_unless_it_can_follow(
     manifest: &Manifest,
     copy: &Path,
 ) -> Result<(), String> {
-    let control = read_bytes(&copy.join("global/pg_control"), 8192).unwrap_or_default();
+    let path = copy.join("global/pg_control");
+    let control = read_bytes(&path, 8192).map_err(|error| unreadable(&path, &error))?;
     if control.first_chunk().map(|bytes| u64::from_ne_bytes(*bytes).to_string()).as_ref() != Some(&marker.system) {
         return Err("the primary's files are of another database".to_owned());
     }

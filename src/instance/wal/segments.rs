@@ -8,7 +8,8 @@ use crate::types::{Lsn, Timeline};
 
 /// The names in a directory of WAL files, in no order. An entry that cannot be read is left out.
 pub(super) fn file_names(directory: &Path) -> io::Result<Vec<String>> {
-    Ok(fs::read_dir(directory)?.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect())
+    let entries = fs::read_dir(directory)?.collect::<io::Result<Vec<_>>>()?;
+    Ok(entries.iter().filter_map(|entry| entry.file_name().into_string().ok()).collect())
 }
 
 /// The timeline and the number of each segment that can be listed.

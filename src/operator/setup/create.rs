@@ -170,8 +170,8 @@ impl First {
         let unprepared =
             || refused(format!("{data} is not prepared; first: pgbaton node prepare --address IP; or give --pgdata"));
         let conninfo = server.settings(&["primary_conninfo"])?.into_values().next().and_then(|it| it.parse().ok());
-        let conninfo: Conninfo =
-            conninfo.filter(|_| machine::belonging() != Belonging::Sample).ok_or_else(unprepared)?;
+        let is_sample = machine::belonging()? == Belonging::Sample;
+        let conninfo: Conninfo = conninfo.filter(|_| !is_sample).ok_or_else(unprepared)?;
         let defined = Cib::query(soon()).ok().and_then(|cib| Some((cib.definition(resource)?, cib)));
         // Once the resource exists, the agent may have changed `primary_conninfo`.
         let (name, address, follows) = match defined {

@@ -191,7 +191,7 @@ pub(super) fn start(
     for node in nodes.iter().filter(|node| *node != here && !is_shown) {
         if !has_cluster(node)? {
             match sbd {
-                Some(_) => enable_sbd(runner, node, here, &std::fs::read_to_string(sbd::file()).unwrap_or_default())?,
+                Some(_) => enable_sbd(runner, node, here, &super::machine::text_or_nothing(sbd::file())?)?,
                 None => disable_sbd(runner, node, here)?,
             }
             send_configuration(runner, node, has_quorum_device)?;

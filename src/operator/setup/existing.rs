@@ -18,7 +18,7 @@ pub(super) fn running_cluster(
     here: &NodeName,
     foundation: &Foundation,
 ) -> Result<Option<Cib>, Error> {
-    if machine::belonging() == Belonging::None {
+    if machine::belonging()? == Belonging::None {
         return Ok(None);
     }
     let members = machine::members();

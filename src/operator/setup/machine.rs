@@ -95,7 +95,7 @@ pub(super) fn saved_cib() -> Option<Cib> {
 
 /// Empty without a cluster.
 pub(super) fn corosync_conf() -> String {
-    std::fs::read_to_string(COROSYNC_CONF).unwrap_or_default()
+    read_text(COROSYNC_CONF).unwrap_or_default()
 }
 
 /// The nodes in that file, whether they run or not.
@@ -116,13 +116,25 @@ pub(super) enum Belonging {
     Real,
 }
 
-pub(super) fn belonging() -> Belonging {
-    let Ok(text) = std::fs::read(COROSYNC_CONF) else { return Belonging::None };
-    let text = String::from_utf8_lossy(&text);
+/// The text of a file, which is empty only if there is no such file.
+pub(super) fn text_or_nothing(path: impl AsRef<Path>) -> Result<String, Error> {
+    match read_text(&path) {
+        Ok(text) => Ok(text),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
+        Err(error) => Err(refused(format!("cannot read {}: {error}", path.as_ref().display()))),
+    }
+}
+
+/// A cluster whose files cannot be read must not pass for none, or for an unused one: that would be replaced.
+pub(super) fn belonging() -> Result<Belonging, Error> {
+    let text = text_or_nothing(COROSYNC_CONF)?;
+    if !Path::new(COROSYNC_CONF).exists() {
+        return Ok(Belonging::None);
+    }
     let addresses: Vec<_> =
         text.lines().filter_map(|line| line.trim().strip_prefix("ring0_addr:")).map(str::trim).collect();
-    let is_unused = saved_cib().is_none_or(|cib| cib.root.all("primitive").is_empty());
-    if addresses == ["127.0.0.1"] && is_unused { Belonging::Sample } else { Belonging::Real }
+    let is_unused = Cib::parse(&text_or_nothing(cib::ON_DISK)?).is_none_or(|cib| cib.root.all("primitive").is_empty());
+    Ok(if addresses == ["127.0.0.1"] && is_unused { Belonging::Sample } else { Belonging::Real })
 }
 
 /// A machine that was found fit to become a node.
@@ -139,7 +151,7 @@ impl Machine {
                 "{missing} is not installed; a node needs systemd, Corosync, Pacemaker and its tools"
             )));
         }
-        let is_member = belonging() == Belonging::Real;
+        let is_member = belonging()? == Belonging::Real;
         let name = match name.cloned().or_else(|| is_member.then(|| own_name(None, soon()).ok())?) {
             Some(name) => name,
             None => plain_name(&nix::unistd::gethostname().unwrap_or_default().to_string_lossy())
@@ -159,7 +171,7 @@ impl Machine {
     }
 
     pub(super) fn prepare(&self, runner: &Runner) -> Result<(), Error> {
-        if belonging() == Belonging::Sample {
+        if belonging()? == Belonging::Sample {
             runner.run(
                 "stop the one-node cluster of the packages",
                 Call::of("systemctl disable --now pacemaker corosync"),
@@ -176,7 +188,7 @@ impl Machine {
         }
         for (unit, text, title) in DROP_INS {
             let path = format!("/etc/systemd/system/{unit}.service.d/pgbaton.conf");
-            if read_text(&path).unwrap_or_default().is_empty() {
+            if text_or_nothing(&path)?.is_empty() {
                 runner.run(title, Call::of("install -D -m 644 /dev/stdin").arg(&path).input(text))?;
             }
         }

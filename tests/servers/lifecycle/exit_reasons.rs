@@ -102,3 +102,19 @@ fn the_server_gets_its_log_for_appending_only() {
     let link = fs::symlink_metadata(format!("/proc/{}/fd/2", node.postmaster().unwrap())).unwrap();
     assert_eq!(link.permissions().mode() & 0o600, 0o200);
 }
+
+#[test]
+fn a_version_file_that_cannot_be_read_is_neither_old_nor_missing() {
+    let node = Cluster::new().node("srv1");
+    let file = node.data.join("PG_VERSION");
+    node.write("PG_VERSION", "");
+    assert_shown(&node, "start", &["PG_VERSION holds no version"]);
+    // The first cannot be opened, and the second cannot even be looked up.
+    for target in ["postgresql.conf", "PG_VERSION"] {
+        fs::remove_file(&file).unwrap();
+        std::os::unix::fs::symlink(target, &file).unwrap();
+        for action in ["start", "validate-all"] {
+            assert_shown(&node, action, &["cannot read", "PG_VERSION: Too many levels of symbolic links"]);
+        }
+    }
+}
