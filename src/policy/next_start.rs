@@ -11,6 +11,9 @@ use crate::types::{Conninfo, NodeName, excerpt};
 
 const LISTEN_ADDRESSES: &str = "listen_addresses";
 pub(crate) const PORT: &str = "port";
+pub(crate) const LIBRARIES: &str = "shared_preload_libraries";
+pub(crate) const LIBRARY_PATH: &str = "dynamic_library_path";
+pub(crate) const SOCKET_DIRECTORIES: &str = "unix_socket_directories";
 
 /// What is worth telling about one node's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,9 +41,9 @@ pub(crate) enum Harm {
     Unreachable { node: NodeName, lack: Lack, list: String },
 }
 
-/// The settings that [`NextStart::of`] needs.
+/// The settings that are examined.
 pub(crate) fn names() -> Vec<&'static str> {
-    [&NEEDED_TO_START[..], &NEEDED_TO_SERVE, &[LISTEN_ADDRESSES, PORT]].concat()
+    [&NEEDED_TO_START[..], &NEEDED_TO_SERVE, &[LISTEN_ADDRESSES, PORT, LIBRARIES, SOCKET_DIRECTORIES]].concat()
 }
 
 impl NextStart {

@@ -8,7 +8,7 @@ use crate::cluster::address;
 use crate::cluster::cib::Cib;
 use crate::instance::Session;
 use crate::instance::files::settings::{self, SettingsError};
-use crate::instance::files::validity;
+use crate::instance::files::{prerequisites, validity};
 use crate::instance::server::loaded;
 use crate::policy::next_start::{NextStart, PORT, names};
 use crate::sys::{Deadline, read_text};
@@ -20,7 +20,9 @@ pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline
             let running = session.and_then(|session| session.settings(&[PORT], deadline).ok()?.remove(PORT));
             let mut ports = Vec::from_iter(node.parameters.pgport().ok().map(|port| port.to_string()));
             ports.extend(running.filter(|port| !ports.contains(port)));
-            NextStart::of(&configured, &requirements::streaming_name(node, &configured).ok()?, &ports)
+            let judged = NextStart::of(&configured, &requirements::streaming_name(node, &configured).ok()?, &ports);
+            let mistake = judged.mistake.or_else(|| prerequisites::lack(&node.instance, &configured, deadline));
+            NextStart { mistake, ..judged }
         }
         Err(SettingsError::Read { cause, .. }) => {
             NextStart { mistake: Some(without_token(&cause.to_string())), ..NextStart::default() }

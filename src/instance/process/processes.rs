@@ -92,6 +92,14 @@ pub fn is_upgraded(instance: &Instance, pid: i32) -> bool {
     super::procfs::is_outdated(pid) && instance.program("postgres").exists()
 }
 
+/// The libraries that the postmaster has loaded. The kernel's name for one changes when its file is moved or removed.
+pub(crate) fn libraries(instance: &Instance) -> Option<BTreeSet<String>> {
+    let maps = fs::read(format!("/proc/{}/maps", postmaster(instance)?)).ok()?;
+    let maps = String::from_utf8_lossy(&maps);
+    let paths = maps.lines().filter_map(|line| line.get(line.find('/')?..));
+    Some(paths.filter(|path| path.contains(".so")).map(str::to_owned).collect())
+}
+
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
 pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
     of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))

@@ -6,9 +6,10 @@ use std::process::Command;
 
 use crate::support::agent::Call;
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, Seen, own, run};
+use crate::support::node::{Node, Seen, bindir, change_notes, own, run};
 use crate::support::rejoin::primary_and_standby;
 use crate::support::transition::Promotion;
+use crate::support::wait_until;
 use pgbaton::cluster::reports;
 use pgbaton::sys::now;
 use pgbaton::types::{About, Pending, Reply};
@@ -264,4 +265,44 @@ fn a_reloaded_primary_is_promoted_again_and_no_other_node_is() {
     again.announce(&[&primary, &standby]);
     assert!(attributes.scores().contains("srv1=1001"), "the vote that it has left is held against it");
     assert_eq!((primary.postmaster(), standby.seen()), (server, Seen::Standby));
+}
+
+#[test]
+fn no_server_is_restarted_that_lacks_a_library_or_a_socket_directory() {
+    let node = started();
+    node.write("damaged.so", "no library");
+    let damaged = format!("shared_preload_libraries = damaged\ndynamic_library_path = '{}'", node.data.display());
+    let mistakes = [
+        ("shared_preload_libraries = 'pg_stat_statements, not_installed'", "not_installed"),
+        (damaged.as_str(), "could not load library"),
+        ("unix_socket_directories = '/tmp, /nowhere'", "/nowhere does not exist"),
+    ];
+    let restart = |later: u64| format!("{} restart srv1", now().as_secs() + later);
+    for (later, (settings, words)) in (0..).zip(mistakes) {
+        node.configure(settings);
+        let answer = request(&node, node.call("reload-agent"), &restart(later));
+        assert!(matches!(&answer, (Reply::Refused(why), false) if why.contains(words)), "{answer:?}");
+    }
+    node.configure("shared_preload_libraries = 'pg_stat_statements, auto_explain'");
+    assert_eq!(request(&node, node.call("reload-agent"), &restart(3)), (Reply::Done, true));
+}
+
+#[test]
+fn a_monitor_reports_a_library_that_was_removed() {
+    let node = Cluster::new().node("srv1");
+    let library = node.data.join("extension.so");
+    let installed = run(Command::new(bindir().join("pg_config")).arg("--pkglibdir"));
+    fs::copy(format!("{}/auto_explain.so", installed.trim()), &library).unwrap();
+    node.configure(&format!("shared_preload_libraries = '{}'", library.display()));
+    node.call("start").run().expect_code(0);
+    let report = || {
+        change_notes(&node, |notes| notes["next_start"]["ask_ms"] = 0.into());
+        monitor(&node).run().expect_code(0);
+        node.cluster.attributes.all(&format!("pgbaton-{}-about", node.cluster.resource))["srv1"].clone()
+    };
+    // An examination that runs out of time is left to the next monitor.
+    wait_until("the first report", || report().contains("upstream="));
+    assert!(!report().contains("mistake="));
+    fs::remove_file(&library).unwrap();
+    wait_until("the mistake", || report().contains("mistake=could not access file"));
 }

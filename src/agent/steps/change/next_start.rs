@@ -4,8 +4,9 @@ use super::about;
 use crate::agent::context::Context;
 use crate::cluster::reports::next_start::fields;
 use crate::instance::Session;
+use crate::instance::process::processes;
 use crate::instance::server::loaded;
-use crate::policy::next_start::names;
+use crate::policy::next_start::{LIBRARY_PATH, names};
 use crate::survey::next_start::examine_all;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::ms_since_boot;
@@ -28,11 +29,13 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
         return;
     }
     notes.ask_ms = now + ASKED_MS;
-    let deadline = cx.deadline().at_most(ONE_LOOK.min(cx.deadline().remaining() / 4));
+    let deadline = cx.deadline().at_most((2 * ONE_LOOK).min(cx.deadline().remaining() / 4));
+    let watched = [names(), vec![LIBRARY_PATH]].concat();
     // Where the agent may not see the files' settings, a reload is the sign of a change.
     let of_settings =
-        session.map(|it| loaded::digest_of_files(it, &names(), deadline).unwrap_or(it.loaded_at().to_owned()));
-    let digest = stable_hash(&format!("{of_settings:?} {:?}", all.hba.changed_at));
+        session.map(|it| loaded::digest_of_files(it, &watched, deadline).unwrap_or(it.loaded_at().to_owned()));
+    let libraries = processes::libraries(cx.instance());
+    let digest = stable_hash(&format!("{of_settings:?} {libraries:?} {:?}", all.hba.changed_at));
     // A mistake may be mended in a way that the digest misses, and it forbids restarts for as long as it is told.
     let is_due = notes.digest != Some(digest) || now >= notes.examine_ms || notes.has_mistake;
     let found = if is_due { examine_all(&cx.node, session, deadline) } else { None };
@@ -42,8 +45,11 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
         notes.has_mistake = found.mistake.is_some();
         notes.digest = Some(digest);
         notes.examine_ms = now + EXAMINED_MS;
+    } else if notes.digest != Some(digest) {
+        // The node may have been busy for a moment, as after a start, and commands go by the old report meanwhile.
+        (notes.digest, notes.examine_ms) = (Some(digest), now);
     } else if is_due {
-        // What was too slow once, as with a dead name server, must not slow every monitor down.
+        // What was too slow again, as with a dead name server, must not slow every monitor down.
         notes.ask_ms = now + RETRIED_MS;
     }
     cx.notes.change(|all| all.next_start = notes);

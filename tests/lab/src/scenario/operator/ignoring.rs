@@ -19,10 +19,12 @@ pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
 
     let switchover = format!("pgbaton switchover --to {new} --yes --reason 'dying disk'");
     says(&format!("pgbaton switchover --to {banned} --yes --ignore next-start"), 107, &["[unpromotable]"])?;
+    lab.configure(old, "shared_preload_libraries = 'missing'")?;
+    lab.change(&["crm_resource", "-r", "pgsql-clone", "--clear"])?;
+    says(&format!("{switchover} --ignore behind"), 107, &["missing", "[next-start, which --ignore overrules]"])?;
     // Without its configuration, that node cannot log in to the others, and has only their agents' word.
     lab.wait_for_words(new, "streaming")?;
     lab.configure(old, "max_connections = 'many'")?;
-    lab.change(&["crm_resource", "-r", "pgsql-clone", "--clear"])?;
     says(&format!("{switchover} --ignore behind"), 107, &["[next-start, which --ignore overrules]"])?;
     says(&format!("{switchover} --ignore node-unclean"), 64, &["cannot be ignored"])?;
     let both = format!("{switchover} --ignore behind,next-start");
@@ -31,6 +33,8 @@ pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
     demand(lab.json(old, "history")?["overruled"] == before, "a refusal or a dry run is in the history")?;
 
     // It does not end well for the old primary, as announced.
+    lab.expect_failure("demote", old);
+    lab.expect_failure("start", old);
     assert_says(&lab.expect(old, &format!("{both} --wait 25s"), &[1, 124])?, &[&format!("{new} takes writes")])?;
     lab.assert_primary(new)?;
     let entry = [&format!("root@{old} ran switchover --to {new}: dying disk")[..], "ignored [next-start]"];

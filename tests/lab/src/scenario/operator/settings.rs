@@ -66,19 +66,26 @@ pub(crate) fn mistakes(lab: &Lab) -> Verdict {
     })?;
     restarts(lab, &Vec::from_iter(lab.standbys()?.iter().min()), &|| {
         types(lab, "pgbaton settings set shared_preload_libraries=missing --yes", 0, &["restart --pending"])?;
-        types(lab, "pgbaton restart --pending --yes", 1, &["did not start", "after 0 of 3"])?;
+        types(lab, "pgbaton restart --pending --yes", 107, &["would not start again", "missing"])?;
         types(lab, "pgbaton settings unset shared_preload_libraries --yes", 0, &[])?;
+        lab.wait_until_all_is_well(&primary)?;
+        types(lab, &format!("pgbaton settings set {TOO_MUCH_MEMORY} --yes"), 0, &["restart --pending"])?;
+        types(lab, "pgbaton restart --pending --yes", 1, &["did not start", "after 0 of 3"])?;
+        types(lab, "pgbaton settings unset shared_buffers huge_pages --yes", 0, &[])?;
         types(lab, "pgbaton restart --pending --yes", 0, &["nothing to restart"])
     })?;
     lab.assert_no_failures()
 }
 
+/// Only a start finds out.
+const TOO_MUCH_MEMORY: &str = "shared_buffers=4TB huge_pages=on";
+
 /// It is not started as the primary with earlier settings, but recovered by Pacemaker.
 pub(crate) fn keep_the_primary_from_starting(lab: &Lab) -> Verdict {
     let (primary, client) = (lab.primary()?, lab.writing_client()?);
     lab.take_back_later("settings")?;
-    types(lab, "pgbaton settings set shared_preload_libraries=missing work_mem=7MB --yes", 0, &[])?;
-    types(lab, &format!("pgbaton restart {primary} --in-place --yes"), 1, &["could not", "missing"])?;
+    types(lab, &format!("pgbaton settings set {TOO_MUCH_MEMORY} work_mem=7MB --yes"), 0, &[])?;
+    types(lab, &format!("pgbaton restart {primary} --in-place --yes"), 1, &["could not", "shared memory"])?;
     lab.wait_for_full_strength()?;
     assert_everywhere(lab, "work_mem", "7MB")?;
     client.wait_for_rows(50)?;
