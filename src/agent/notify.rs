@@ -138,6 +138,7 @@ fn outdate(notes: &mut Notes, done: Operation) {
         Operation::Promote => {
             notes.scoring.roster = None;
             notes.wal.handed_to.clear();
+            notes.standby.asked_for_claim_ms = None;
         }
         // An unknown receiver may be a cluster node now, and a node may have disqualified itself meanwhile.
         Operation::Start => {

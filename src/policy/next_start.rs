@@ -7,7 +7,7 @@ use core::net::IpAddr;
 
 use super::listening::{self, Lack};
 use super::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaints};
-use crate::types::{Conninfo, NodeName, excerpt};
+use crate::types::{Conninfo, NodeName, StandbyNames, excerpt};
 
 const LISTEN_ADDRESSES: &str = "listen_addresses";
 pub(crate) const PORT: &str = "port";
@@ -20,6 +20,8 @@ pub(crate) const SOCKET_DIRECTORIES: &str = "unix_socket_directories";
 pub(crate) struct NextStart {
     /// Why the server would not start, or could not take part in the cluster, with the cure.
     pub(crate) mistake: Option<String>,
+    /// If the server ignores every reload for that mistake: the `synchronous_standby_names` that it is left with.
+    pub(crate) stuck_with: Option<StandbyNames>,
     /// `listen_addresses`, unless it has `*`. Whether that will do depends on the virtual addresses.
     pub(crate) listens_on: Option<String>,
     /// The host in `primary_conninfo`, which may be empty. `None` unless the files could be examined.
@@ -61,6 +63,7 @@ impl NextStart {
             listens_on: configured.get(LISTEN_ADDRESSES).filter(|list| !listening::is_everywhere(list)).cloned(),
             port: ports.get(1).and_then(|port| port.parse().ok()),
             shuts_out: Vec::new(),
+            stuck_with: None,
         }
     }
 

@@ -9,9 +9,10 @@ use crate::cluster::cib::Cib;
 use crate::instance::Session;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::files::{prerequisites, validity};
-use crate::instance::server::loaded;
+use crate::instance::server::{loaded, sync};
 use crate::policy::next_start::{NextStart, PORT, names};
 use crate::sys::{Deadline, read_text};
+use crate::types::StandbyNames;
 
 /// Reads the files as they are now. `None` if that took too long.
 pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
@@ -25,7 +26,9 @@ pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline
             NextStart { mistake, ..judged }
         }
         Err(SettingsError::Read { cause, .. }) => {
-            NextStart { mistake: Some(without_token(&cause.to_string())), ..NextStart::default() }
+            let is_stuck = settings::blocks_reloads(&node.instance, deadline);
+            let stuck_with = is_stuck.then(|| standby_names(node, session, deadline));
+            NextStart { mistake: Some(without_token(&cause.to_string())), stuck_with, ..NextStart::default() }
         }
         Err(error) => NextStart { mistake: Some(error.to_string()), ..NextStart::default() },
     };
@@ -34,6 +37,12 @@ pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline
         found.mistake = of_hba.map(|mistake| format!("pg_hba.conf, line {mistake}"));
     }
     (!deadline.has_passed()).then_some(found)
+}
+
+/// Nothing may be built on a setting that is unknown, or not the agent's.
+fn standby_names(node: &Node, session: Option<&Session>, deadline: Deadline) -> StandbyNames {
+    let look = sync::look(&node.instance, session, deadline);
+    look.ok().and_then(|look| look.setting()).unwrap_or(StandbyNames::NONE)
 }
 
 /// After a slip with the quotes of `primary_conninfo`, the token that PostgreSQL stumbles over is the password.

@@ -85,6 +85,22 @@ pub(in crate::instance) fn complaints(instance: &Instance, deadline: Deadline) -
     output.map(|output| output.stderr).map_err(|cause| SettingsError::Read { name: "port".to_owned(), cause })
 }
 
+/// Whether the files have a mistake for which a reload applies none of their settings. A wrong value costs only itself.
+/// PostgreSQL finds the former before it sets `lc_messages` (`ProcessConfigFileInternal`), so they are in English.
+pub(crate) fn blocks_reloads(instance: &Instance, deadline: Deadline) -> bool {
+    const MISTAKES: [&str; 8] = [
+        "syntax error in file",
+        "unrecognized configuration parameter",
+        "could not open configuration",
+        "could not open file",
+        "could not stat file",
+        "could not access the server configuration file",
+        "empty configuration",
+        "configuration file recursion",
+    ];
+    complaints(instance, deadline).is_ok_and(|said| MISTAKES.iter().any(|words| said.contains(words)))
+}
+
 fn read_in(
     instance: &Instance,
     pgdata: &Path,

@@ -9,7 +9,8 @@ use crate::policy::overview::outlook::keeps_quorum;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::sync::guards::covers;
-use crate::types::{Role, Score, SyncMode};
+use crate::policy::sync::target::{Known, Wish, at_promotion, is_as_strict};
+use crate::types::{Follow, NodeName, Nodes, Role, Score, SyncMode};
 
 pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
@@ -35,6 +36,11 @@ pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
         (Grade::Error, "the other nodes would have no quorum")
     } else if overview.durable.claim.claim().is_some_and(|claim| !covers(&names, claim)) {
         (Grade::Error, "an acknowledged commit may be only on nodes that cannot vote")
+    } else if !voters.iter().filter(|it| is_allowed(it)).any(|it| could_commit(facts, &it.name, &names)) {
+        (
+            Grade::Error,
+            "a mistake in the configuration files keeps each from changing its settings; correct those files",
+        )
     } else if !has_candidate {
         // So it is for some seconds after each promotion, and later `no-score` names the nodes.
         (Grade::Ok, "none has a promotion score")
@@ -48,6 +54,17 @@ pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
         .in_doctor(if has_candidate { grade.min(Grade::Warning) } else { Grade::Error })
         .see(facts.own("explain"));
     Ok(())
+}
+
+/// Whether commits would return on this standby after a failover, although servers may be ignoring every reload.
+fn could_commit(facts: &Facts, node: &NodeName, voters: &Nodes) -> bool {
+    let stuck_with = |node: &NodeName| facts.next_starts.get(node)?.stuck_with.as_ref();
+    let (Some(present), Ok(Some(wish))) = (stuck_with(node), Wish::of(&facts.parameters)) else { return true };
+    let wanted = at_promotion(node, &Known::of(&facts.overview.durable), Some(&wish), voters);
+    let needs_new_upstream = facts.parameters.follow() == Ok(Follow::Promoted);
+    let follows = |it: &&NodeName| voters.contains(*it) && !(needs_new_upstream && stuck_with(it).is_some());
+    wanted.is_none_or(|wanted| is_as_strict(present, &wanted))
+        && present.names.iter().filter(follows).count() >= present.count
 }
 
 /// Such a server is alive, so this is no issue. As the primary it would refuse this node's standby too.
@@ -127,4 +144,34 @@ pub(super) fn lacks_failover_slot(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::policy::findings::facts::Facts;
+    use crate::policy::findings::views::Findings;
+    use crate::policy::next_start::NextStart;
+    use crate::policy::overview::sample::{changed, node, two_of_three};
+    use crate::types::{StandbyNames, SyncMethod};
+
+    #[test]
+    fn files_that_rule_out_a_failover_are_announced() {
+        for (follow, lists, is_announced) in [
+            ("conninfo", ["srv3", "srv2"], false),
+            ("conninfo", ["srv1 srv3", "srv2"], false),
+            ("conninfo", ["srv1 srv3", "srv1 srv2"], true),
+            ("conninfo", ["", ""], true),
+            ("promoted", ["srv3", "srv2"], true),
+        ] {
+            let mut overview = changed(&[two_of_three]);
+            overview.definition.values.extend([("sync".into(), "on".into()), ("follow".into(), follow.into())]);
+            let mut facts = Facts::of(overview, "pgbaton".to_owned());
+            for (name, list) in ["srv2", "srv3"].into_iter().zip(lists) {
+                let names = StandbyNames::new(SyncMethod::Any, 1, list.split_whitespace().map(node).collect());
+                facts.next_starts.insert(node(name), NextStart { stuck_with: Some(names), ..NextStart::default() });
+            }
+            let issues = Findings::of(&facts).issues(&facts);
+            assert_eq!(issues.iter().any(|it| it.row.id == "no-failover"), is_announced, "{follow} {lists:?}");
+        }
+    }
 }

@@ -148,11 +148,16 @@ pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, tr
 /// A setting that names no node, so that no commit is acknowledged.
 pub(crate) const WAITS_FOR_EVER: StandbyNames = StandbyNames { method: SyncMethod::Any, count: 1, names: Vec::new() };
 
-/// The setting of a standby. It is never empty, since somebody may promote the server by hand. Where possible it is the
-/// one that a promotion by Pacemaker will need.
-pub(crate) fn while_standby(own: &NodeName, known: &Known, wish: &Wish) -> StandbyNames {
-    let all = known.nodes.iter().cloned().collect();
-    at_promotion(own, known, Some(wish), &all).filter(|names| names.count > 0).unwrap_or(WAITS_FOR_EVER)
+/// The setting of a standby, given the one `for_promotion`. It is never empty, since somebody may promote the server by
+/// hand.
+pub(crate) fn while_standby(for_promotion: Option<StandbyNames>) -> StandbyNames {
+    for_promotion.filter(|names| names.count > 0).unwrap_or(WAITS_FOR_EVER)
+}
+
+/// Whether a server that takes no new setting may be promoted with the `present` one: whatever that acknowledges, the
+/// `wanted` one would acknowledge too.
+pub(crate) fn is_as_strict(present: &StandbyNames, wanted: &StandbyNames) -> bool {
+    wanted.count == 0 || (present.count >= wanted.count && present.names.iter().all(|it| wanted.names.contains(it)))
 }
 
 /// Whether commits depend on a standby that does not stream, while so many others do.
@@ -337,14 +342,24 @@ pub(super) mod tests {
     fn a_standby_that_is_promoted_by_hand_acknowledges_nothing_alone() {
         let known = |recorded| Known { recorded, nodes: nodes("abq"), ..Known::default() };
         let on_record = |claim| known(Recorded::Claim(SystemId(1), claim));
-        assert_eq!(while_standby(&node("q"), &known(Recorded::Absent), &ON), WAITS_FOR_EVER);
-        assert_eq!(while_standby(&node("q"), &on_record(claim(1, "q")), &ON), WAITS_FOR_EVER);
-        assert_eq!(while_standby(&node("q"), &on_record(claim(2, "abq")), &ON), any(1, "ab"));
+        let setting = |known: Known| while_standby(at_promotion(&node("q"), &known, Some(&ON), &claim(2, "ab").nodes));
+        assert_eq!(setting(known(Recorded::Absent)), WAITS_FOR_EVER);
+        assert_eq!(setting(on_record(claim(1, "q"))), WAITS_FOR_EVER);
+        assert_eq!(setting(on_record(claim(2, "abq"))), any(1, "ab"));
     }
 
     #[test]
     fn a_standby_is_needed_unless_it_is_excluded_or_enough_others_stream() {
         assert!(is_needed(&ON, None, 0) && is_needed(&Wish { standbys: 2, ..ON }, None, 1));
         assert!(!is_needed(&ON, None, 1) && !is_needed(&ON, Some(&Rank::Excluded), 0));
+    }
+
+    #[test]
+    fn a_setting_stands_in_only_with_no_further_name_and_no_lower_count() {
+        assert!(is_as_strict(&any(1, "a"), &any(1, "ab")));
+        assert!(is_as_strict(&WAITS_FOR_EVER, &any(1, "a")));
+        assert!(!is_as_strict(&any(1, "ab"), &any(1, "a")));
+        assert!(!is_as_strict(&any(1, "ab"), &any(2, "ab")));
+        assert!(!is_as_strict(&StandbyNames::NONE, &any(1, "a")));
     }
 }

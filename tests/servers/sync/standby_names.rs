@@ -26,7 +26,7 @@ fn the_administrators_setting_is_untouched_then_hidden_then_back() {
     trio.parameters = vec![("sync", "on")];
     trio.await_state("primary, 2 of 2 in sync");
     trio.call(&trio.srv2, "monitor").run().expect_code(0);
-    assert_eq!([setting(&trio.srv1), setting(&trio.srv2), trio.claim()], [BOTH, "ANY 1 (srv1, srv3)", FULL]);
+    assert_eq!([setting(&trio.srv1), setting(&trio.srv2), trio.claim()], [BOTH, "ANY 1 (srv3)", FULL]);
 
     trio.cluster.attributes.take_calls();
     trio.monitor();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::exclusion::{self, QUESTIONS};
-use super::final_position;
+use super::{final_position, misconfigured};
 use crate::agent::context::Context;
 use crate::agent::steps::site::guard;
 use crate::agent::steps::sync::restoration;
@@ -204,6 +204,12 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
     };
     if let Some(found) = too_few_for_claim(cx, &own, &durable, deadline)? {
         return Ok(Standing::Refused(objection_for_log(&found, &own, cx.cluster().resource())));
+    }
+    if misconfigured::ignores_reloads(cx) {
+        let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+        if let Some(why) = misconfigured::obstacle(cx, &own, &standbys) {
+            return Ok(Standing::Refused(format!("{own} is not promoted: {why}")));
+        }
     }
     log::info!("standing for election again: there is no primary, and {why}");
     scores::write(cx.cluster(), &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;

@@ -9,7 +9,7 @@
 //! that are still to come. So a node does not refuse on votes that an earlier refusal has counted: it leaves that to the
 //! last node to vote again. Otherwise a node that is notified late could never report that its recovery has ended.
 
-use super::{unmonitored, voter};
+use super::{misconfigured, unmonitored, voter};
 use crate::agent::context::Context;
 use crate::agent::notes::Notes;
 use crate::cluster::reports::read_reachability;
@@ -32,12 +32,23 @@ use crate::types::{Failure, NodeName, Score, Vote};
 /// Casts this node's vote in `pre-promote`, and decides the election if all votes are in.
 pub(crate) fn hold(cx: &Context) {
     let result = match cx.request.notification.promote.as_slice() {
-        [candidate] => vote_and_decide(cx, candidate),
+        [candidate] => vote_and_decide(cx, candidate).and_then(|()| withdraw_if_misconfigured(cx, candidate)),
         others => Err(Failure::generic(format!("{} nodes are to be promoted; set promoted-max=1", others.len()))),
     };
     if let Err(failure) = result {
         log::warn!("election: {failure}");
     }
+}
+
+/// Only the candidate knows its files, and it need not be the node that decides.
+fn withdraw_if_misconfigured(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
+    if !cx.is_candidate() || !misconfigured::ignores_reloads(cx) {
+        return Ok(());
+    }
+    let among = cx.request.notification.present_at_promotion();
+    let Some(why) = misconfigured::obstacle_by_votes(cx, candidate, &among) else { return Ok(()) };
+    log::warn!("{candidate} is not promoted: {why}");
+    write_scores(cx, &[(candidate.clone(), Score::NEVER)]).map(drop)
 }
 
 fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{exclusion, lineage};
+use super::{exclusion, lineage, misconfigured};
 use crate::agent::context::Context;
 use crate::agent::steps::{rejoin, restored};
 use crate::cluster::ballots;
@@ -50,6 +50,7 @@ pub(crate) fn cast_vote(
         Ok(durable) => lineage::limit_to_cluster_history(cx, vote, durable),
         Err(_) => restored::limit(cx, vote, None),
     };
+    let vote = misconfigured::mark(cx, own, among, vote);
     Ok((publish(with_published_minimum(cx, vote, own, durable.as_ref().ok())?)?, Some(durable)))
 }
 

@@ -1,4 +1,7 @@
 //! A standby's setting. It has no effect until the promotion, and must then keep the record's claim from the first commit.
+//!
+//! It is the one that a failover needs, since by then a mistake in the files may keep the server from taking another.
+//! So it leaves out the primary, which could return with WAL beyond the fork, and confirm commits that it lacks.
 
 use std::time::Duration;
 
@@ -6,18 +9,18 @@ use super::orders::{self, with_cure};
 use super::zones;
 use crate::agent::context::Context;
 use crate::agent::steps::follow::{Problem, problem};
+use crate::cluster::safety_records;
 use crate::instance::Session;
 use crate::instance::files::{auto_conf, settings};
 use crate::instance::process::{processes, progress};
 use crate::instance::server::connect;
 use crate::instance::server::sync::{self, SetError};
-use crate::policy::sync::target::{Known, WAITS_FOR_EVER, Wish, at_promotion, while_standby};
-use crate::survey;
+use crate::policy::sync::target::{Known, WAITS_FOR_EVER, Wish, at_promotion, is_as_strict, while_standby};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
-use crate::types::{Failure, Nodes, StandbyNames};
+use crate::types::{Failure, NodeName, Nodes, StandbyNames};
 
-/// How often a standby whose setting names nobody reads the record.
+/// How often a standby reads the record.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(30);
 
 /// Before a launch: makes sure that a promotion by hand finds a setting under which commits wait. The cluster is not
@@ -52,13 +55,13 @@ pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
     });
 }
 
-/// Does that for the successor of a primary that still serves clients, unless a monitor has done it for this server.
+/// Does that for the successor of a primary that still serves clients, and is to be its standby.
 pub(crate) fn prepare_succession(cx: &Context) {
     let is_due = Wish::is_on(&cx.request.parameters)
         && cx.is_candidate()
-        && cx.notes.load().checkpointer.commits_wait_on != progress::postmaster_identity(cx.instance())
         && progress::streams_by_title(cx.instance()) == Some(true);
     if let Some(Ok(session)) = is_due.then(|| connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK))) {
+        cx.notes.change(|notes| notes.standby.asked_for_claim_ms = None);
         prepare_ahead(cx, &session);
     }
 }
@@ -66,9 +69,20 @@ pub(crate) fn prepare_succession(cx: &Context) {
 fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
     let present = orders::look(cx, Some(session), deadline).map_err(problem)?.setting().unwrap_or(StandbyNames::NONE);
     let is_due = || cx.notes.take_turn(|notes| &mut notes.standby.asked_for_claim_ms, BETWEEN_LOOKS);
-    if present.count == 0 || (present.names.is_empty() && is_due()) {
-        let known = survey::sync::known(&cx.node, deadline).map_err(problem)?;
-        let names = while_standby(&cx.node.name().map_err(problem)?, &known, wish);
+    if present.count == 0 || is_due() {
+        let durable = safety_records::read(cx.cluster(), deadline).map_err(problem)?;
+        let known = Known::of(&durable);
+        let mut voters: Nodes = durable.nodes.iter().chain(&durable.remote).cloned().collect();
+        if cx.is_candidate() {
+            voters = cx.request.notification.present_at_promotion().into_iter().collect();
+        } else if let Some(record) = &durable.record {
+            voters.remove(&record.primary);
+        }
+        let names = while_standby(wanted_setting(cx, &cx.node.name().map_err(problem)?, &known, Some(wish), &voters));
+        if names.names.is_empty() && voters.len() > 1 {
+            // The primary may be about to put the other standbys on record.
+            cx.notes.change(|notes| notes.standby.asked_for_claim_ms = None);
+        }
         if names != present {
             orders::set(cx, &names, deadline).map_err(with_cure)?;
         }
@@ -76,6 +90,40 @@ fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline
     // The next monitor tries again.
     let _ = orders::require_waiting_commits(cx, deadline.at_most(ONE_LOOK / 10));
     Ok(())
+}
+
+fn wanted_setting(
+    cx: &Context,
+    own: &NodeName,
+    known: &Known,
+    wish: Option<&Wish>,
+    trusted: &Nodes,
+) -> Option<StandbyNames> {
+    match wish.and_then(|wish| Some((wish, zones::refresh(cx)?))) {
+        Some((wish, zones)) => zones.at_promotion(own, known, wish, trusted),
+        None => at_promotion(own, known, wish, trusted),
+    }
+}
+
+/// Whether this standby needs another setting before it may be promoted with these `trusted` voters.
+pub(crate) fn needs_new_setting(cx: &Context, own: &NodeName, known: &Known, trusted: &Nodes) -> bool {
+    let wish = Wish::of(&cx.request.parameters).ok().flatten();
+    let wanted = wanted_setting(cx, own, known, wish.as_ref(), trusted);
+    wanted.is_some_and(|wanted| wanted.count > 0 && !has_as_strict(cx, &wanted))
+}
+
+fn has_as_strict(cx: &Context, wanted: &StandbyNames) -> bool {
+    let look = orders::look(cx, None, cx.deadline().at_most(ONE_LOOK));
+    look.ok().and_then(|look| look.setting()).is_some_and(|present| is_as_strict(&present, wanted))
+}
+
+/// For a server that does not take the `wanted` setting. Its file has that, for when it is read again.
+fn keep_setting(cx: &Context, wanted: &StandbyNames, deadline: Deadline) -> Result<(), Problem> {
+    if !has_as_strict(cx, wanted) {
+        return Err(SetError::NoEffect.to_string());
+    }
+    log::warn!("{}; promoting with the present one, which is as safe", SetError::NoEffect);
+    orders::require_waiting_commits(cx, deadline)
 }
 
 fn take_back(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
@@ -96,10 +144,7 @@ pub(crate) fn prepare(
 ) -> Result<bool, Failure> {
     let wish = Wish::of(&cx.request.parameters);
     let (own, wanted) = (cx.node.name()?, wish.as_ref().ok().and_then(Option::as_ref));
-    let names = match wanted.and_then(|wish| Some((wish, zones::refresh(cx)?))) {
-        Some((wish, zones)) => zones.at_promotion(&own, known, wish, trusted),
-        None => at_promotion(&own, known, wanted, trusted),
-    };
+    let names = wanted_setting(cx, &own, known, wanted, trusted);
     log::debug!("verdict on the standbys to wait for: {names:?}, from {wanted:?}, {known:?}, trusted {trusted:?}");
     let prepared = match names {
         Some(names) if names.count > 0 => {
@@ -138,13 +183,13 @@ fn put_into_effect(
     }
     match orders::set_after(cx, session.zip(look.as_ref()), names, deadline.at_most(2 * ONE_LOOK)) {
         Ok(()) => orders::require_waiting_commits(cx, deadline).map(|()| true),
-        Err(error @ SetError::NoEffect) => Err(error.to_string()),
+        Err(SetError::NoEffect) => keep_setting(cx, names, deadline).map(|()| true),
         Err(SetError::Sql(error)) => {
             let is_started_with = auto_conf::write_standby_names(instance, names, deadline).map_err(problem)?;
             // This also shows that the server would start again.
             let read = settings::read_one(instance, "synchronous_standby_names", deadline);
             if read != Some(names.to_string()) {
-                return Err(SetError::NoEffect.to_string());
+                return keep_setting(cx, names, deadline).map(|()| true);
             }
             if !is_started_with {
                 log::warn!("{error}; restarting the server with synchronous_standby_names = '{names}'");
