@@ -17,7 +17,7 @@ use crate::policy::change::cure::{self, Cure};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::definition::Definition;
-use crate::policy::overview::pacemaker::Planned;
+use crate::policy::overview::pacemaker::{Planned, Presence};
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role, span};
 
@@ -335,15 +335,21 @@ fn await_reply(context: &Context, order: &NodeOrder, digests: &[String], wait: D
     let node = &order.node;
     let replied = || Ok::<_, Error>(last_reply(context, node)?.filter(|(id, _)| *id == order.id()));
     let mut reply = None;
-    let mut is_passed_over = false;
+    let (mut is_passed_over, mut has_left) = (false, false);
     wait_for(wait, || {
-        reply = replied()?;
+        let about = abouts(context)?.remove(node);
+        // A node's attributes go with it, and no later start obeys the order.
+        if about.is_none() {
+            let status = context.again()?.glance()?.status;
+            has_left = status.member(node.as_str()).is_none_or(|member| member.presence != Presence::Online);
+        }
+        reply = about.and_then(|about| about.reply).filter(|(id, _)| *id == order.id());
         if reply.is_none() && !digests.is_empty() {
             let recorded =
                 parameter::monitored_digests(&context.again()?.snapshot.cib, &context.definition.resource, node);
             is_passed_over = recorded.iter().any(|digest| digests.contains(digest));
         }
-        Ok(reply.is_some() || is_passed_over)
+        Ok(reply.is_some() || is_passed_over || has_left)
     });
     if is_passed_over {
         wait_for(ON_ITS_WAY, || {
@@ -353,6 +359,7 @@ fn await_reply(context: &Context, order: &NodeOrder, digests: &[String], wait: D
     }
     match reply {
         Some((_, reply)) => Ok(reply),
+        None if has_left => Err(Exit::Attention.because(format!("{node} has left the cluster without a reply"))),
         None if is_passed_over => Err(Exit::Refused.because(format!(
             "the agent on {node} has not taken the request, which an older pgbaton does not know; upgrade it there"
         ))),

@@ -17,12 +17,13 @@ use super::pgbouncer::hold::Hold;
 use super::pgbouncer::plan::{PausePlan, Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
 use super::switchover::carry_out_pausing;
+use crate::policy::change::comeback::{self, Comeback};
 use crate::policy::change::cure::{Cure, has_successor};
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
-use crate::types::{About, NodeName, NodeTask, Role, Score, listed, span};
+use crate::types::{About, NodeName, NodeTask, Role, listed, span};
 
 /// A standby's monitor, which tells what is still pending, has run within this time.
 const REPORTED: Duration = Duration::from_secs(15);
@@ -256,27 +257,25 @@ fn look_as(context: &Context, before: &Overview) -> Result<Overview, Error> {
     is_same.then_some(now).ok_or_else(|| Exit::Refused.because("the primary has changed or failed meanwhile"))
 }
 
-/// Waits until a standby streams, has replayed what the primary has now, and counts as it did before. A delayed one only
-/// has to receive that WAL.
+/// Waits until a standby is back, for as long as it can come.
 fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Duration) -> Result<(), Error> {
     let other_site = follows_other_site(before).then(NodeName::other_site);
     let Some(primary) = before.leader().map(|primary| &primary.name).or(other_site.as_ref()) else { return Ok(()) };
     let began = Instant::now();
     let first = look_as(context, before).map_err(|error| Exit::Attention.because(error.message))?;
     let end = first.server(primary).map(|server| server.position.end);
-    let is_eligible = |view: &Overview| {
-        view.status.member(node.as_str()).and_then(|it| it.score).is_some_and(Score::allows_promotion)
-    };
-    let has_returned = course::follow(wait, || {
-        let now = look(context)?;
-        let reached = now.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
-        let counts =
-            (now.holds_commits(node) || !before.holds_commits(node)) && (is_eligible(&now) || !is_eligible(before));
-        Ok(counts && now.streams(named(&now, node.as_str())?) && (reached.is_none() || reached >= end))
+    let mut found = Comeback::Awaited("could not be seen");
+    course::follow(wait, || {
+        found = comeback::of(before, &look(context)?, node, end);
+        Ok(!matches!(found, Comeback::Awaited(_)))
     });
-    let late =
-        || Exit::UnderWay.because(format!("{node} has not caught up with {primary} within {}", span(began.elapsed())));
-    has_returned.then_some(()).ok_or_else(late)
+    match found {
+        Comeback::Done => Ok(()),
+        Comeback::Awaited(lack) => {
+            Err(Exit::UnderWay.because(format!("{node} {lack} after {}", span(began.elapsed()))))
+        }
+        Comeback::Prevented(why) => Err(Exit::Attention.because(format!("{node} {why}"))),
+    }
 }
 
 /// The error of one step, with what remains and the command that goes on.

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::change::comeback::is_due_on_record;
 use super::overview::definition::DRILLED;
 use super::overview::facts::Overview;
 use super::overview::pacemaker::{Member, Presence};
@@ -98,14 +99,12 @@ impl Situation {
     }
 
     fn counts_again(&self, node: &NodeName, now: &Overview) -> bool {
-        let copies = |overview: &Overview| overview.durable.claim.claim().map_or(0, |claim| claim.nodes.len());
         let candidates = |overview: &Overview| {
             overview.status.members.iter().filter(|it| it.score.is_some_and(Score::allows_promotion)).count()
         };
         let Some(member) = now.status.member(node.as_str()) else { return false };
         (now.streams(member) || now.leader() == Some(member))
-            // Under a primary in another zone, the record may stay shorter.
-            && (copies(now) >= copies(&self.overview) || (self.is_primary(node) && now.holds_commits(node)))
+            && !now.status.members.iter().any(|it| is_due_on_record(&self.overview, now, &it.name))
             && candidates(now) >= candidates(&self.overview)
     }
 }

@@ -8,6 +8,7 @@ use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::{database, pg_upgrade};
 use crate::operator::course;
 use crate::operator::error::{Error, Exit};
+use crate::policy::change::comeback::is_kept_down;
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
 use crate::types::{NodeName, PSQL_OPTIONS, as_user, joined};
@@ -101,15 +102,16 @@ fn lacking(run: &Run<'_>) -> Result<Vec<NodeName>, Error> {
 
 fn await_standbys(run: &Run<'_>) -> Result<(), Error> {
     let mut left = Vec::new();
-    let all_stream = course::follow(run.arguments.wait, || {
+    let has_ended = course::follow(run.arguments.wait, || {
         let now = lacking(run)?;
         if now != left && !now.is_empty() {
             run.context.out.step(&format!("waiting for {} to stream", joined(&now, ", ")));
         }
         left = now;
-        Ok(left.is_empty())
+        let status = run.context.again()?.glance()?.status;
+        Ok(left.iter().all(|node| status.member(node.as_str()).is_none_or(is_kept_down)))
     });
-    if all_stream {
+    if has_ended && left.is_empty() {
         return Ok(());
     }
     Err(Exit::UnderWay.because(format!(

@@ -1,5 +1,6 @@
 //! Changes to a running cluster: orders, cluster-wide settings, restarts.
 
+pub(crate) mod comeback;
 pub(crate) mod cure;
 pub(crate) mod hba;
 pub mod orders;
