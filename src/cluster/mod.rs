@@ -47,6 +47,7 @@ pub(crate) mod zones;
 pub use attributes::Entry;
 pub use members::{Addresses, own_name};
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use roxmltree::Document;
@@ -151,9 +152,17 @@ fn complete(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<
     finish(begun, bounded(deadline))
 }
 
+/// The seconds that one call of a cluster tool may take. An agent must keep time for its other steps.
+static ONE_CALL: AtomicU64 = AtomicU64::new(5);
+
+/// Raises that limit for the rest of this process, which is an administrator's command.
+pub(crate) fn allow_calls_of(time: Duration) {
+    ONE_CALL.fetch_max(time.as_secs() + 1, Ordering::Relaxed);
+}
+
 /// Limits one call of a cluster tool. Each normally takes about 10 ms.
 fn bounded(deadline: Deadline) -> Deadline {
-    deadline.at_most(Duration::from_secs(5))
+    deadline.at_most(Duration::from_secs(ONE_CALL.load(Ordering::Relaxed)))
 }
 
 /// Waits until the deadline for a tool that was started; passes on a failure to start it.

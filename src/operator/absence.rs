@@ -7,7 +7,7 @@ use super::context::{Context, judge_all, named};
 use super::error::{Error, Exit, refused};
 use super::options::Options;
 use super::pgbouncer::plan::Pausing;
-use super::{change, course, explain, switchover};
+use super::{change, course, explain, patience, switchover};
 use crate::policy::absence::{Absence, IfPrimary};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Findings;
@@ -41,7 +41,9 @@ impl Examined {
     }
 
     fn permit(&self, if_primary: IfPrimary) -> Result<Vec<String>, Error> {
-        let remains = explain::without(&self.context, &self.facts, &self.member.name)?;
+        let remains = patience::look(self.context.options.deadline(5), |_| {
+            explain::without(&self.context, &self.facts, &self.member.name)
+        })?;
         self.absence().permit(remains, if_primary).map_err(refused)
     }
 }

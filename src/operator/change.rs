@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::context::Context;
-use super::course::wait_for;
+use super::course::{self, wait_for};
 use super::error::{Error, Exit, refused};
 use super::output::Tone;
+use super::patience::look;
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::parameter::{self, Change};
@@ -23,6 +24,8 @@ use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role, span};
 
 /// How long Pacemaker gets to finish what it is doing to the resource.
 const SETTLING: Duration = Duration::from_secs(30);
+/// The same for a command that is half done, while an action runs. A start or stop on a slow disk takes minutes.
+const FINISHING: Duration = Duration::from_secs(300);
 /// How long Pacemaker gets for one step towards forgetting a probe.
 const FORGETTING: Duration = Duration::from_secs(15);
 /// How long a reply may lag behind the result of the action that has published it.
@@ -34,13 +37,13 @@ pub(super) const ANSWERS: Duration = Duration::from_secs(45);
 
 /// What the nodes tell about their instances.
 pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Error> {
-    Ok(reports::read_about(&context.cluster, context.options.deadline(5))?)
+    look(context.options.deadline(5), |limit| reports::read_about(&context.cluster, limit))
 }
 
 /// What puts the settings that wait for a restart into effect now.
 pub(super) fn cure_of_pending(context: &Context) -> Result<Option<Cure>, Error> {
     let fresh = context.again()?;
-    let status = scheduler::status(&fresh.snapshot.cib, &fresh.definition, fresh.options.deadline(5))?;
+    let status = fresh.glance()?.status;
     let shared = fresh.definition.parameters().settings.parse().unwrap_or_default();
     Ok(cure::of_pending(&status.members, &abouts(context)?, &shared))
 }
@@ -60,14 +63,19 @@ pub(super) fn last_reply(context: &Context, node: &NodeName) -> Result<Option<(u
 
 /// The resource once Pacemaker has nothing more to do to it. A change during a start would restart that instance.
 pub(super) fn settled(context: &Context) -> Result<Context, Error> {
-    let (deadline, mut pace) = (Deadline::after(SETTLING), Pace::up_to(BETWEEN_LOOKS));
+    let (mut deadline, mut pace) = (Deadline::after(SETTLING), Pace::up_to(BETWEEN_LOOKS));
+    let latest = Deadline::after(FINISHING);
     loop {
         let fresh = Context::to_change(&context.options)?;
         let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
         let is_due = |step: &Planned| step.resource == *resource && !step.is_blocked;
-        let is_busy = parameter::has_pending_action(cib, resource) || fresh.plan_of(cib)?.iter().any(is_due);
+        let is_at_work = parameter::has_pending_action(cib, resource);
+        let is_busy = is_at_work || fresh.plan_of(cib)?.iter().any(is_due);
         if !is_busy {
             return Ok(fresh);
+        }
+        if is_at_work && course::is_acting() && !course::is_interrupted() {
+            deadline = latest.at_most(SETTLING);
         }
         if !pace.step(deadline) {
             let why = format!("Pacemaker is busy with {resource}; try again after crm_resource --wait");
@@ -314,7 +322,7 @@ fn give(context: &Context, node: &NodeName, task: &NodeTask, ahead: u64, wait: D
     let change = Change::ordering(resource, &order);
     // Every release knows the other tasks.
     let digests = if order.as_released().is_none() { digests_with(context, &change, node)? } else { Vec::new() };
-    change.write(context.options.deadline(5))?;
+    change.write(context.options.deadline(10))?;
     let reply = await_reply(context, &order, &digests, wait);
     let _ = withdraw(context, &order);
     reply
@@ -323,7 +331,7 @@ fn give(context: &Context, node: &NodeName, task: &NodeTask, ahead: u64, wait: D
 /// The digests that a node's monitors will have on record once they have run with this change.
 fn digests_with(context: &Context, change: &Change, node: &NodeName) -> Result<Vec<String>, Error> {
     let (cib, resource) = (&context.snapshot.cib, &context.definition.resource);
-    let outcome = scheduler::outcome(&change.tried_on(cib), context.options.deadline(5))?;
+    let outcome = look(context.options.deadline(5), |limit| scheduler::outcome(&change.tried_on(cib), limit))?;
     let earlier = parameter::monitored_digests(cib, resource, node);
     let mut digests = parameter::monitored_digests(&outcome, resource, node);
     digests.retain(|digest| !earlier.contains(digest));

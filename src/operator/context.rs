@@ -6,6 +6,7 @@ use super::error::{Error, Exit};
 use super::ignoring;
 use super::options::Options;
 use super::output::Output;
+use super::patience::look;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::findings::facts::Facts;
@@ -15,6 +16,7 @@ use crate::policy::findings::views::{Findings, Found};
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned};
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
 use crate::survey::{findings, overview};
 use crate::sys::{Deadline, concurrently};
@@ -41,7 +43,7 @@ impl Context {
     /// # Errors
     /// When there is no CIB, or not exactly one resource.
     pub fn to_look(options: &Options, deadline: Deadline) -> Result<Self, Error> {
-        let snapshot = Snapshot::take(options.cib.as_deref(), deadline)?;
+        let snapshot = look(deadline, |limit| Snapshot::take(options.cib.as_deref(), limit))?;
         let named = options.named_resource();
         let definition = choose(&snapshot.cib, named.as_deref()).map_err(|error| match snapshot.source {
             Source::Disk if snapshot.cib.resources().is_empty() => Unavailable::Down.into(),
@@ -64,7 +66,7 @@ impl Context {
             return Err(Exit::Forbidden.because("only root may change the cluster; use sudo"));
         }
         let context = Self::to_look(options, options.deadline(5))?.running()?;
-        if !context.snapshot.cib.root.says("have-quorum") || !members::has_quorum(options.deadline(5))? {
+        if !context.snapshot.cib.root.says("have-quorum") || !look(options.deadline(5), members::has_quorum)? {
             return Err(no_quorum());
         }
         Ok(context)
@@ -91,7 +93,7 @@ impl Context {
     /// # Errors
     /// When Pacemaker's tools cannot read the CIB.
     pub fn overview(&self, deadline: Deadline) -> Result<Overview, Error> {
-        Ok(overview::gather(&self.snapshot, &self.definition, deadline)?)
+        look(deadline, |limit| overview::gather(&self.snapshot, &self.definition, limit))
     }
 
     /// The same, and what the agents have published.
@@ -110,17 +112,24 @@ impl Context {
     /// # Errors
     /// As [`Self::overview`].
     pub fn glance(&self) -> Result<Overview, Error> {
-        Ok(overview::without_servers(&self.snapshot, &self.definition, self.options.deadline(5))?)
+        look(self.options.deadline(5), |limit| overview::without_servers(&self.snapshot, &self.definition, limit))
     }
 
     /// The facts that `status` has.
     pub(super) fn facts(&self, deadline: Deadline) -> Result<Facts, Error> {
-        Ok(findings::for_status(&self.snapshot, &self.definition, self.program(), deadline)?)
+        look(deadline, |limit| findings::for_status(&self.snapshot, &self.definition, self.program(), limit))
     }
 
     /// The facts for a command that makes another node the primary.
     pub(super) fn facts_for_move(&self, deadline: Deadline) -> Result<Facts, Error> {
-        Ok(findings::for_move(&self.snapshot, &self.definition, self.program(), deadline)?)
+        let gather = |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit);
+        let (time, facts) = (deadline.remaining(), look(deadline, gather)?);
+        // In a storm of logins a healthy server needs longer, and its silence would be a refusal.
+        let mut silences = facts.overview.servers.iter().filter_map(|(_, answer)| answer.as_ref().err());
+        if self.options.timeout.is_none() && silences.any(|silence| silence.kind() == SilenceKind::Timeout) {
+            return look(Deadline::after(2 * time), gather);
+        }
+        Ok(facts)
     }
 
     /// What follows from an overview and the CIB, without asking anybody.
@@ -138,7 +147,7 @@ impl Context {
     /// # Errors
     /// As [`Self::overview`].
     pub fn plan_of(&self, cib: &Cib) -> Result<Vec<Planned>, Error> {
-        Ok(scheduler::plan(cib, &[], self.options.deadline(5))?)
+        look(self.options.deadline(5), |limit| scheduler::plan(cib, &[], limit))
     }
 
     /// The person who changes something, as `alice@srv3`.

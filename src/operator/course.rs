@@ -24,6 +24,7 @@ use super::error::{Error, Exit, Outcome, refused_unchanged};
 use super::ignoring;
 use super::options::Options;
 use super::output::{Output, Tone, complain, confirm};
+use super::patience;
 use super::status::report;
 pub(super) use super::turn::Reach;
 use super::turn::{Idle, RUNNING, Turn, command_name, open_lock};
@@ -72,6 +73,7 @@ pub(super) fn take_within(
     command: impl FnOnce() -> Outcome,
 ) -> Outcome {
     let out = Output::new(options);
+    let command = || if options.timeout.is_none() { patience::during(command) } else { command() };
     if std::env::args_os().any(|word| word == "--dry-run") {
         return command();
     }

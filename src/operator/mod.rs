@@ -23,6 +23,7 @@ pub mod layout;
 pub mod metrics;
 pub mod options;
 pub mod output;
+mod patience;
 pub mod pause;
 mod pgbouncer;
 pub mod reinit;

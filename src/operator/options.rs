@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgAction, Args, ValueEnum};
 
+use super::patience;
 use crate::sys::Deadline;
 use crate::types::parse_span;
 
@@ -58,10 +59,11 @@ impl Options {
         self.resource.clone().or(std::env::var("PGBATON_RESOURCE").ok()).filter(|name| !name.is_empty())
     }
 
-    /// The end of a look that begins now and takes at most so many seconds, unless `--timeout` says otherwise.
+    /// The end of a look that begins now and takes at most so many seconds, unless `--timeout` says otherwise or
+    /// the node has proved to be busy.
     #[must_use]
     pub fn deadline(&self, seconds: u64) -> Deadline {
-        Deadline::after(self.timeout.unwrap_or(Duration::from_secs(seconds)))
+        Deadline::after(self.timeout.unwrap_or(Duration::from_secs(seconds) * patience::factor()))
     }
 }
 

@@ -8,7 +8,6 @@ use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::Tone;
 use super::{change, editor};
-use crate::cluster::scheduler;
 use crate::instance::files::shared_settings;
 use crate::instance::process::processes;
 use crate::policy::change::cure::Cure;
@@ -93,7 +92,7 @@ fn effects(context: &Context, settings: &SharedSettings) -> Result<Effects, Erro
     if context.snapshot.source != Source::Live {
         return Ok(Vec::new());
     }
-    let status = scheduler::status(&context.snapshot.cib, &context.definition, context.options.deadline(5))?;
+    let status = context.glance()?.status;
     let (members, abouts) = (status.members.iter(), change::abouts(context)?);
     Ok(members.map(|it| (it.name.clone(), Effect::of(settings, it.role.is_some(), abouts.get(&it.name)))).collect())
 }

@@ -22,7 +22,7 @@ use crate::sys::now;
 use crate::types::{Moment, span};
 use watch::{Mark, Times};
 
-/// How long the switchover may take, and then the cluster to be well again.
+/// How long the switchover may take, and then the cluster to be well again, however short `--wait` is.
 const SWITCHOVER: Duration = Duration::from_secs(120);
 const MISWIRED: &str = "a device that is wired wrongly resets another machine, which may be the primary's or this one";
 
@@ -120,7 +120,8 @@ fn get_ready(options: &Options, arguments: &Arguments, was_primary: bool) -> Res
         return Ok(ready);
     }
     let reason = &format!("drill of {}", ready.node());
-    let handover = Handover { to: None, reason, fate: "fenced", pausing: Pausing::Now, wait: SWITCHOVER };
+    let wait = SWITCHOVER.max(arguments.wait);
+    let handover = Handover { to: None, reason, fate: "fenced", pausing: Pausing::Now, wait };
     handover.carry_out(&ready, check).map(|(moved, _)| moved)
 }
 

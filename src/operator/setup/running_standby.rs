@@ -17,6 +17,7 @@ use super::tls::Identity;
 use super::units;
 use crate::instance::address;
 use crate::instance::prepared::tls_directory;
+use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::listening;
 use crate::policy::overview::commits::OwnSetting;
@@ -26,8 +27,8 @@ use crate::types::{Conninfo, quoted};
 
 const UPSTREAM: [&str; 2] = ["primary_conninfo", "primary_slot_name"];
 
-/// Bytes of WAL that are replayed within seconds.
-const LONGEST_BACKLOG: u64 = 64 << 20;
+/// How long the standby may take to replay what it has received. It reconnects only after that.
+const REPLAYING: Duration = Duration::from_secs(10);
 
 /// How the standby streams so far.
 struct Stream {
@@ -175,12 +176,22 @@ impl Adoption<'_> {
             "its replay is paused; run SELECT pg_wal_replay_resume()"
         } else if holds("current_setting('recovery_min_apply_delay') <> '0'")? {
             "it has a recovery_min_apply_delay; set that to 0 until create has ended"
-        } else if holds(&format!("pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > {LONGEST_BACKLOG}"))? {
+        } else if !self.replays_in_time()? {
             "it has much WAL to replay; try again when it has caught up"
         } else {
             return Ok(());
         };
         Err(refused(format!("the standby would not reconnect in time, because {why}")))
+    }
+
+    fn replays_in_time(&self) -> Result<bool, Error> {
+        let received = quoted(&self.server.query("SELECT coalesce(pg_last_wal_receive_lsn(), '0/0')")?);
+        // The WAL may end within a record, which is not replayed before its rest has come.
+        let sql = format!(
+            "SELECT pg_last_wal_replay_lsn() >= {received} OR EXISTS (SELECT FROM pg_stat_activity \
+             WHERE backend_type = 'startup' AND wait_event = 'RecoveryWalStream')"
+        );
+        Ok(course::wait_for(REPLAYING, || Ok(self.server.query(&sql)? == "t")))
     }
 
     fn check_commits(&self, stream: &Stream) -> Result<(), Error> {

@@ -25,7 +25,7 @@ use crate::policy::site::readiness::{Occasion, activation_under_way};
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{Intent, Moment, NodeName, Role, Timeline, span};
 
-/// How long the last WAL of a released site may take to arrive.
+/// How long the last WAL of a released site may stand still on its way here.
 const ARRIVAL: Duration = Duration::from_secs(60);
 /// The looks compete with the promotion, which does not wait for them.
 const WHILE_PROMOTING: Duration = Duration::from_millis(700);
@@ -194,8 +194,15 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
 /// Gives a site that was just released the time to answer, and its last WAL the time to arrive.
 fn await_plan(mut sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result<Activation, Error> {
     let options = sites.context.options.clone();
-    let (deadline, mut pace) = (Deadline::after(ARRIVAL.min(arguments.wait)), Pace::up_to(BETWEEN_LOOKS));
+    let patience = || Deadline::after(ARRIVAL.min(arguments.wait));
+    let (mut deadline, mut pace, mut arrived) = (patience(), Pace::up_to(BETWEEN_LOOKS), None);
     loop {
+        let servers = sites.overview.servers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+        // Only up to the token, so that a site which still writes does not prolong this.
+        let furthest = servers.map(|server| server.position).max().min(token.map(|it| it.checkpoint));
+        if furthest > arrived {
+            (deadline, arrived) = (patience(), furthest);
+        }
         let can_arrive = sites.other.as_ref().is_ok_and(|it| Some(it.server.position) > token.map(|it| it.checkpoint));
         let may_wait = (can_arrive || arguments.via.is_some()) && !arguments.dry_run;
         match Activation::of(sites, token, arguments.other_site_is_lost)? {

@@ -332,6 +332,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("typed_values", typed_values::typed_values),
     scenario("shared_hba", shared_hba::shared_hba),
     scenario("settings_keep_the_primary_from_starting", operator::settings::keep_the_primary_from_starting),
+    scenario("restart_on_a_busy_node", operator::settings::restart_on_a_busy_node),
     scenario("settings_up_and_down", operator::settings::up_and_down),
     scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
     scenario("degraded_is_told", degraded_is_told::degraded_is_told),

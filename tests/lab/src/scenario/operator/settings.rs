@@ -85,6 +85,8 @@ pub(crate) fn keep_the_primary_from_starting(lab: &Lab) -> Verdict {
     let (primary, client) = (lab.primary()?, lab.writing_client()?);
     lab.take_back_later("settings")?;
     types(lab, &format!("pgbaton settings set {TOO_MUCH_MEMORY} work_mem=7MB --yes"), 0, &[])?;
+    lab.expect_failure("monitor", &primary);
+    lab.expect_failure("reload-agent", &primary);
     types(lab, &format!("pgbaton restart {primary} --in-place --yes"), 1, &["could not", "shared memory"])?;
     lab.wait_for_full_strength()?;
     assert_everywhere(lab, "work_mem", "7MB")?;
@@ -130,4 +132,20 @@ pub(crate) fn restart_with_other_clocks(lab: &Lab) -> Verdict {
     restarts(lab, &Vec::from_iter(&standbys), &|| lab.expect(&primary, &line, &[0]).map(drop))?;
     lab.wait_until_logged(&mark, "ignoring the request")?;
     lab.assert_no_failures()
+}
+
+/// Each first simulation of a command takes longer than one look may, and a standby has just been excluded from `sync`.
+pub(crate) fn restart_on_a_busy_node(lab: &Lab) -> Verdict {
+    const SLOW: &str = r#"mkdir -p /tmp/slow; cd /tmp/slow; rm -f done
+        printf '#!/bin/sh\n[ -e /tmp/slow/done ] || sleep 6\ntouch /tmp/slow/done\nexec /usr/sbin/crm_simulate "$@"\n' >crm_simulate
+        chmod +x crm_simulate; PATH=/tmp/slow:$PATH"#;
+    let (primary, standby) = (lab.primary()?, lab.a_standby()?);
+    lab.set_parameter("sync", "on")?;
+    lab.wait_for_words(&primary, "primary, 2 of 2 in sync")?;
+    let restart = format!("{SLOW} pgbaton restart {standby} --yes --wait 60s");
+    types(lab, &format!("{restart} --timeout 5"), 112, &["crm_simulate"])?;
+    let rank = format!("crm_attribute --type nodes --node {standby} --name pgbaton-pgsql-sync");
+    let restarted = types(lab, &format!("{rank} --update no; {restart}"), 0, &[&format!("{standby} is back")]);
+    types(lab, &format!("{rank} --delete"), 0, &[])?;
+    restarted
 }
