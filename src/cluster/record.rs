@@ -11,10 +11,10 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::formats::{self, unreadable_attribute};
-use super::table::{ANNOUNCED, Announced, Place, RECORD, TIMELINE};
-use super::{Cluster, ClusterError, Entry, attributes, bounded};
+use super::table::{ANNOUNCED, Announced, BY_HAND, Place, RECORD, TIMELINE};
+use super::{Cluster, ClusterError, Entry, attributes, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{NodeName, Record, Timeline, Versioned, for_xml};
+use crate::types::{History, NodeName, Record, Stretch, Timeline, Versioned, for_xml};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -65,6 +65,17 @@ pub fn published_unless_newer_of(
         }
     }
     Ok(records)
+}
+
+/// Tells the other nodes that this standby is on a timeline that was created by hand.
+pub(crate) fn publish_by_hand(cluster: &Cluster, timeline: Stretch, deadline: Deadline) -> Result<(), ClusterError> {
+    complete(attributes::begin_setting(cluster, &BY_HAND, Some(&History::of_stretch(timeline)), None), deadline)
+}
+
+/// What each node has last told so.
+pub(crate) fn by_hand(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Stretch)>, ClusterError> {
+    let all = attributes::values(cluster, &BY_HAND, deadline)?;
+    Ok(all.into_iter().map(|(node, history)| (node, history.last())).collect())
 }
 
 /// Starts publishing this primary's record. `None` withdraws it.

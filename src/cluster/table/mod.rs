@@ -28,7 +28,7 @@ use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::policy::upgrade::rollback::WayBack;
-use crate::types::{Ballot, Decision, Hold, Intent, Lsn, NodeOrder, Record, Score, Timeline};
+use crate::types::{Ballot, Decision, History, Hold, Intent, Lsn, NodeOrder, Record, Score, Timeline};
 
 attributes! {
     /// The last primary, and the history of its timeline.
@@ -94,6 +94,14 @@ attributes! {
         place: Private,
         if_newer: Recognized,
         effect: "Its node is a primary of unknown history; nothing is rewound or cloned on that account.",
+    }
+
+    /// The timeline of a standby that is refused because it was created by hand.
+    BY_HAND: History {
+        name: Around("pgbaton_by_hand-", ""),
+        place: Private,
+        if_newer: Ignored,
+        effect: "That timeline is not adopted without `accept-loss`.",
     }
 
     /// The promotion history.

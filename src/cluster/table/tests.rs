@@ -108,6 +108,7 @@ impl Released {
         let heard = "2026-01-02T03:04:05Z primary 23 0/5000060 23 0/5000028";
         self.texts(&BALLOT, "pgbaton-pgsql", Private, &ballots);
         self.texts(&TIMELINE, "pgbaton-pgsql-timeline", Private, &[A_RECORD]);
+        self.texts(&BY_HAND, "pgbaton_by_hand-pgsql", Private, &["2@0/5000060#1234567890abcdef"]);
         self.texts(&RESERVED, "pgbaton-pgsql-reserved", Private, &["4"]);
         self.texts(&TALLY, "pgbaton-pgsql-tally", Private, &["new", "counted"]);
         self.texts(&HERE, "pgbaton-pgsql-here", Private, &["1"]);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::row::Codec;
-use crate::types::{Ballot, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
+use crate::types::{Ballot, History, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
 
 macro_rules! as_displayed {
     ($($value:ty),*) => {$(
@@ -20,7 +20,7 @@ macro_rules! as_displayed {
     )*};
 }
 
-as_displayed!(Ballot, Hold, Lsn, Record, Score, String, Timeline);
+as_displayed!(Ballot, History, Hold, Lsn, Record, Score, String, Timeline);
 
 impl Codec for NodeOrder {
     fn parse(text: &str) -> Option<Self> {

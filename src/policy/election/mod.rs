@@ -17,6 +17,7 @@ pub mod placeholders;
 pub mod rules;
 pub mod scores;
 pub mod stopped;
+pub(crate) mod unanimous;
 pub mod words;
 
 // The paths of earlier releases.

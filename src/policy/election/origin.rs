@@ -22,8 +22,8 @@
 //! its promotion. Such a timeline is trusted if a promotion by the agent reserved its number. Any other is a fork: it
 //! does not count as newer than the record's, and only the WAL that both have in common counts. The same holds for a
 //! different timeline with the record's number, and for one that was seen being created manually, whatever its number.
-//! The one exception is a timeline that an administrator created while the cluster was stopped, if it continues from
-//! where the cluster ended ([`goes_on`]).
+//! One exception is a timeline that an administrator created while the cluster was stopped, if it continues from
+//! where the cluster ended ([`goes_on`]). The other is one that all nodes have followed.
 //!
 //! # The timeline
 //!

@@ -853,3 +853,49 @@ fn a_node_that_lacks_the_last_timeline_is_promoted_with_a_witness_that_has_no_mo
     promotion.announce(&[&primary, &third]);
     promotion.promote().expect_code(0);
 }
+
+/// The last primary was demoted, so it has nothing beyond the fork, and follows like any other standby.
+#[test]
+fn a_timeline_that_all_nodes_have_followed_through_the_archive_becomes_the_clusters() {
+    let (cluster, first, second, third) = in_service();
+    let (all, names) = ([&first, &second, &third], ["srv1", "srv2", "srv3"]);
+    let archive = second.directory_beside("archive").display().to_string();
+    for node in all {
+        node.configure(&format!(
+            "archive_mode = on\narchive_command = 'cp %p {archive}/new && mv {archive}/new {archive}/%f'\n\
+             restore_command = 'cp {archive}/%f %p'"
+        ));
+    }
+    for standby in [&second, &third] {
+        standby.stop_fast();
+        standby.run_as_standby();
+        first.await_streaming(&standby.name);
+    }
+    first.sql("insert into rows values (1)");
+    cluster.take_address_away();
+    first.call("demote").run().expect_code(0);
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_running(&names);
+    second.sql("select pg_promote()");
+    second.sql("insert into rows values (2)");
+    second.sql("select pg_switch_wal()");
+    let has_rows = |node: &Node, count| node.sql("select count(*) from rows") == count;
+    wait_until("all follow", || all.iter().all(|node| has_rows(node, "2")));
+    second.sql("insert into rows values (3)");
+    second.call("monitor").run().expect_code(8);
+    second.call("demote").run().expect_code(0);
+
+    names.iter().for_each(|name| cluster.attributes.set_score(name, "-1000000"));
+    wait_until("a node stands for election", || {
+        all.iter().for_each(|node| drop(node.call("monitor").run().expect_code(0)));
+        cluster.attributes.scores().matches("=-").count() < 3
+    });
+    let promotion = Promotion::new(&second, &names);
+    promotion.announce(&all);
+    promotion.promote().expect_code(0);
+    cluster.move_address_to(&second);
+    cluster.attributes.set_promoted(&["srv2"]);
+    second.call("monitor").run().expect_code(8);
+    second.sql("insert into rows values (4)");
+    wait_until("all have every row", || all.iter().all(|node| has_rows(node, "4")));
+}

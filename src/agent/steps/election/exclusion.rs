@@ -121,11 +121,9 @@ pub(crate) fn settle_objection(
     if is_judged {
         cx.notes.change(|notes| notes.presence.cut_off_ms = None);
     }
-    let made_by_hand = || {
-        let until = timeline.and_then(|timeline| lineage::fork_of(cx, timeline, durable))?;
-        Some(Objection::MadeByHand { until })
-    };
-    let found = objection(own, timeline, &on_record).or_else(made_by_hand);
+    // Even a node with another objection, since the others wait to hear which timeline it is on.
+    let fork = timeline.and_then(|timeline| lineage::adopt_or_find_fork(cx, timeline, durable));
+    let found = objection(own, timeline, &on_record).or(fork.map(|until| Objection::MadeByHand { until }));
     log::debug!("verdict on objections to {own}: {found:?}, from timeline {timeline:?}, {on_record:?}");
     if let Some(Objection::LacksTimeline { theirs, .. }) = found {
         remember_lost_timeline(cx, theirs);

@@ -6,11 +6,13 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::restored;
-use crate::cluster::reserved;
+use crate::cluster::{ballots, members, record, reserved};
 use crate::instance::directories::restored::is_noted;
 use crate::instance::files::promise;
+use crate::policy::election::ballots::final_positions;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::{Descent, Evidence, TimelineFacts, descent};
+use crate::policy::election::unanimous::{self, is_followed_by_all, may_be_shared};
 use crate::survey::timeline::QUESTIONS;
 use crate::sys::Deadline;
 use crate::types::{Failure, History, NodeName, Position, Record, Timeline, Vote};
@@ -35,6 +37,12 @@ pub(crate) fn limit_to_cluster_history(cx: &Context, vote: Vote, durable: &Durab
     let timeline = vote.reach().map(|reach| reach.position.timeline);
     let vote = timeline.and_then(|timeline| fork_of(cx, timeline, durable)).map_or(vote, Vote::Fork);
     restored::limit(cx, vote, Some(durable))
+}
+
+/// The same for an election, which another node may have begun on finding that all are on this timeline.
+pub(crate) fn adopt_or_limit(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
+    let fork = vote.reach().and_then(|reach| adopt_or_find_fork(cx, reach.position.timeline, durable));
+    restored::limit(cx, fork.map_or(vote, Vote::Fork), Some(durable))
 }
 
 /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
@@ -63,6 +71,53 @@ pub(crate) fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Op
         }
         Descent::Fork(at) => Some(at),
     }
+}
+
+/// [`fork_of`] for a standby without a primary. If all nodes have followed its timeline, that becomes the cluster's.
+pub(crate) fn adopt_or_find_fork(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
+    let fork = fork_of(cx, timeline, durable)?;
+    let is_shared = publish_and_compare(cx, timeline, durable).unwrap_or_else(|failure| {
+        log::warn!("cannot see whether all nodes are on timeline {timeline}: {failure}");
+        false
+    });
+    if !is_shared {
+        return Some(fork);
+    }
+    log::warn!("timeline {timeline} was created by hand, and all nodes have followed it; it is the cluster's now");
+    if promise::promised_timeline(cx.instance()) < Some(timeline) {
+        promise(cx, timeline, QUESTIONS);
+    }
+    forget_timeline_by_hand(cx);
+    None
+}
+
+/// Tells the other nodes which timeline this one is on, and returns whether all are.
+fn publish_and_compare(cx: &Context, timeline: Timeline, durable: &Durable) -> Result<bool, Failure> {
+    let (cluster, deadline) = (cx.cluster(), cx.deadline().at_most(QUESTIONS));
+    let (Some(record), None) = (&durable.record, promise::wrote_on(cx.instance())) else { return Ok(false) };
+    let mut own = cx.timelines().identified(timeline, deadline).map_err(Failure::of)?;
+    // A checkpoint may have removed the record that identifies the promotion.
+    if let Some(noted) = promise::timeline_by_hand(cx.instance()).filter(|noted| noted.is_same(&own.last())) {
+        let id = own.last().id.or(noted.id);
+        own = own.with_last_id(id);
+    }
+    if !may_be_shared(&own, &record.history) {
+        return Ok(false);
+    }
+    record::publish_by_hand(cluster, own.last(), deadline).map_err(Failure::of)?;
+    let present = members::present(deadline).map_err(Failure::of)?;
+    let ballots = ballots::read_all(cluster, deadline).map_err(Failure::of)?;
+    let left = final_positions(&ballots, durable, || None);
+    let facts = unanimous::Facts {
+        record,
+        are_all_present: durable.nodes.iter().all(|node| present.contains(node)),
+        standbys: &members::standbys(cluster, deadline).map_err(Failure::of)?,
+        refused_for: &record::by_hand(cluster, deadline).map_err(Failure::of)?,
+        final_positions: &Vec::from_iter(left.into_iter().map(|(_, position)| position)),
+    };
+    let verdict = is_followed_by_all(&own, facts);
+    log::debug!("verdict on whether all nodes are on {own}: {verdict}, from {facts:?}");
+    Ok(verdict)
 }
 
 /// Writes the timeline number that this node's promotion will use to a file that survives a reboot. Returns false

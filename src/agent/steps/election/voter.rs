@@ -47,7 +47,7 @@ pub(crate) fn cast_vote(
     };
     let durable = durable.and_then(|durable| exclusion::disqualify_if_in_minority(cx, (own, &vote), among, durable));
     let vote = match &durable {
-        Ok(durable) => lineage::limit_to_cluster_history(cx, vote, durable),
+        Ok(durable) => lineage::adopt_or_limit(cx, vote, durable),
         Err(_) => restored::limit(cx, vote, None),
     };
     let vote = misconfigured::mark(cx, own, among, vote);

@@ -5,7 +5,6 @@
 //! |---|---|
 //! | pgbaton | a standby that is too far behind, or cannot be rewound, is made anew, where `rejoin=rewind` leaves that to a person |
 //! | pgbaton | a fresh clone that the load has left behind again, on a primary that retains no WAL, is restarted |
-//! | pgbaton | without `sync`, a promotion by hand whose timeline all nodes have followed is accepted |
 //! | pgsqlms | a fenced primary is rebuilt before its cluster services are started; an instance that ended in its recovery, for whose end the agent waits, is started and stopped by hand |
 //! | pgsql | a fresh base backup after a crash, made while the node's cluster services are down; `PGSQL.lock` removed before the old primary can start |
 //! | pgsql | the ban that it gives a node with newer data than the new primary's is lifted, after a fresh base backup |
@@ -18,10 +17,9 @@
 use std::slice;
 use std::time::{Duration, Instant};
 
-use super::fault::Kind;
 use super::healing::Healing;
 use super::load::Load;
-use super::record::{Micros, Strike};
+use super::record::Micros;
 use crate::cluster::instances;
 use crate::cluster::node_shell::COMMAND_LIMIT;
 use crate::cluster::state::State;
@@ -47,7 +45,6 @@ const CLEANUP: &str = "resource cleaned up";
 pub(super) struct Hand<'a> {
     lab: &'a Lab,
     load: &'a Load,
-    strikes: &'a [Strike],
     steps: Vec<String>,
     /// What was listed before it was cleaned up.
     failures: Vec<String>,
@@ -55,8 +52,8 @@ pub(super) struct Hand<'a> {
 }
 
 impl<'a> Hand<'a> {
-    pub(super) fn new(lab: &'a Lab, load: &'a Load, strikes: &'a [Strike]) -> Self {
-        Self { lab, load, strikes, steps: Vec::new(), failures: Vec::new(), last: Instant::now() }
+    pub(super) fn new(lab: &'a Lab, load: &'a Load) -> Self {
+        Self { lab, load, steps: Vec::new(), failures: Vec::new(), last: Instant::now() }
     }
 
     /// What came of it.
@@ -109,7 +106,7 @@ impl<'a> Hand<'a> {
         let (listed, step) = match (self.is_asked_for(), self.awaited(&state)) {
             (true, _) => (state.failures, self.step()),
             (false, Some(node)) => (Vec::new(), self.make_all_anew(node)),
-            (false, None) => (state.failures.clone(), self.accept_promotion(&state)),
+            (false, None) => return,
         };
         match step {
             Ok(steps) if steps.is_empty() => return,
@@ -120,26 +117,6 @@ impl<'a> Hand<'a> {
             Err(error) => println!("    a step by hand failed: {error}"),
         }
         self.last = Instant::now();
-    }
-
-    /// While there is no primary, standbys follow the newest timeline in their archive. No node is left then that the
-    /// agent may promote unasked. The checker still counts every row that this loses.
-    fn accept_promotion(&self, state: &State) -> Result<Vec<String>> {
-        let strike = self.strikes.iter().find(|strike| strike.kind == Kind::PromotedByHand);
-        let Some(node) = strike.and_then(|strike| strike.nodes.first()) else { return Ok(Vec::new()) };
-        let has_followed = |node: &String| {
-            if state.words.get(node).is_none_or(|words| words != "not to be promoted") {
-                return false;
-            }
-            let log = self.lab.syslog(node).unwrap_or_default();
-            let refusal = log.lines().rfind(|line| line.contains(&format!("{node} is not promoted: ")));
-            refusal.is_some_and(|line| line.contains("that no promotion by Pacemaker made"))
-        };
-        if self.lab.plan.profile.has_sync() || !self.lab.nodes().iter().all(has_followed) {
-            return Ok(Vec::new());
-        }
-        self.lab.expect(node, &format!("pgbaton accept-loss {node} --yes"), &[0])?;
-        Ok(vec![format!("accepted the promotion by hand of {node}")])
     }
 
     /// The agent names them: who has begun makes the others anew as well.

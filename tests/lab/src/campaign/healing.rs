@@ -7,7 +7,7 @@ use super::Clock;
 use super::clients::Clients;
 use super::hand::Hand;
 use super::load::Load;
-use super::record::{Micros, Strike};
+use super::record::Micros;
 use crate::harness::{Lab, full_strength};
 
 /// How long the cluster may take to be at full strength without a hand.
@@ -44,9 +44,8 @@ pub(super) fn wait(
     (last_end, delay): (Micros, Duration),
     clients: &Clients,
     load: &Load,
-    strikes: &[Strike],
 ) -> Healing {
-    let mut hand = Hand::new(lab, load, strikes);
+    let mut hand = Hand::new(lab, load);
     let mut whole_since = None;
     let probation = if lab.plan.profile.has_sync() { PROBATION } else { Duration::ZERO };
     loop {

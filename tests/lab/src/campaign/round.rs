@@ -54,7 +54,7 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     let (session, strikes) =
         commands::play(lab, clock, (&script.administrators, delay), || strike_all(lab, clock, faults))?;
     let ends = strikes.iter().map(|strike| strike.ended).chain(session.typed.iter().map(|typed| typed.ended));
-    let mut healing = healing::wait(lab, clock, (ends.max().unwrap_or_default(), delay), &clients, &load, &strikes);
+    let mut healing = healing::wait(lab, clock, (ends.max().unwrap_or_default(), delay), &clients, &load);
     healing.failures.extend(session.failures.clone());
     let numbers = clients.numbers.clone();
     let (writes, reads) = clients.stop()?;
