@@ -91,6 +91,7 @@ fn empty(survivor: &str) -> MadeUp {
         writes: Vec::new(),
         reads: Vec::new(),
         sights: Vec::new(),
+        unwatched: Vec::new(),
         views: Vec::new(),
         promotions: Vec::new(),
         load_mb: 0,

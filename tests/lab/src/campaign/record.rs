@@ -54,6 +54,9 @@ pub(crate) struct Round {
     pub reads: Vec<Read>,
     /// What each node's instance told of itself, as often as it could be asked.
     pub sights: Vec<Sight>,
+    /// Where the watchers have failed, so that sights are missing.
+    #[serde(default)]
+    pub unwatched: Vec<String>,
     /// Under the agent's `sync`: what the cluster was like while a client was not served.
     #[serde(default)]
     pub views: Vec<View>,
@@ -256,4 +259,6 @@ pub(crate) enum Verdict {
     Disturbed,
     /// `status` contradicts the clients, or its advice leads nowhere.
     Misleading,
+    /// A watcher has failed, so the round proves less than it seems to.
+    Unwatched,
 }

@@ -47,8 +47,9 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     let began = clock.now();
     let clients = Clients::start(lab, clock, pgbouncer);
     let neighbour = Neighbour::start(lab, clock);
-    let watch = Watch::start(lab, clock);
+    let mut watch = Watch::start(lab, clock);
     clients.wait_for_rows(ROWS)?;
+    watch.demand_sights("before the faults");
     let views = Views::start(lab, clock, clients.progress.clone());
     let load = Load::start(lab, script.load_mb);
     let (session, strikes) =
@@ -58,7 +59,10 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     healing.failures.extend(session.failures.clone());
     let numbers = clients.numbers.clone();
     let (writes, reads) = clients.stop()?;
-    let sights = watch.stop();
+    if healing.healed_after.is_some() {
+        watch.demand_sights("at full strength");
+    }
+    let (sights, unwatched) = watch.stop();
     let views = views.map(Views::stop).unwrap_or_default();
     let load_mb = load.stop();
     let ended = clock.now();
@@ -74,6 +78,7 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
         writes,
         reads,
         sights,
+        unwatched,
         views,
         promotions,
         load_mb,

@@ -2,8 +2,8 @@
 //! network, so that a cut node is watched as well, and is nothing but one session more to the server.
 
 use std::fs::File;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use super::line::{self, Line};
 use super::record::Sight;
 use crate::error::{Doing, Error as LabError, Result};
 use crate::harness::Lab;
-use crate::switch;
+use crate::{switch, wait};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -25,33 +25,85 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 /// A server whose processes are stopped wakes up with each attempt in its queue.
 const SILENCE_PAUSE: Duration = Duration::from_secs(1);
+/// How long a watcher may take to see a server that is known to run.
+const SIGHT_LIMIT: Duration = Duration::from_secs(30);
+/// The classes of SQLSTATE that no fault explains: the question itself is wrong.
+const OWN_MISTAKES: [&str; 3] = ["0A", "22", "42"];
+
+/// What one watcher has to tell.
+#[derive(Debug, Default)]
+struct Log {
+    sights: Vec<Sight>,
+    /// Most are the work of a fault, so one is told only if the server was not seen when it had to be.
+    last_error: String,
+    mistake: Option<String>,
+}
+
+#[derive(Debug)]
+struct Watcher {
+    node: String,
+    log: Arc<Mutex<Log>>,
+    thread: JoinHandle<()>,
+}
 
 /// The watchers of all nodes.
 #[derive(Debug)]
 pub(super) struct Watch {
+    clock: Clock,
     stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<Vec<Sight>>>,
+    watchers: Vec<Watcher>,
+    failures: Vec<String>,
 }
 
 impl Watch {
     pub(super) fn start(lab: &Lab, clock: Clock) -> Self {
-        let stop = Arc::<AtomicBool>::default();
-        let watcher = |node: String| {
-            let stop = Arc::clone(&stop);
-            thread::spawn(move || watch(clock, &node, &stop))
-        };
-        let threads = lab.nodes().into_iter().map(watcher).collect();
-        Self { stop, threads }
+        Self::of(lab.nodes(), clock, watch)
     }
 
-    /// What they saw, in the order of time.
-    pub(super) fn stop(mut self) -> Vec<Sight> {
-        self.stop.store(true, Ordering::Relaxed);
-        let threads = std::mem::take(&mut self.threads);
-        let mut sights: Vec<_> = threads.into_iter().flat_map(|thread| thread.join().unwrap_or_default()).collect();
-        sights.sort_by_key(|sight| sight.asked);
-        sights
+    fn of(nodes: Vec<String>, clock: Clock, work: fn(Clock, &str, &AtomicBool, &Mutex<Log>)) -> Self {
+        let stop = Arc::<AtomicBool>::default();
+        let watcher = |node: String| {
+            let log = Arc::<Mutex<Log>>::default();
+            let (name, stop, shared) = (node.clone(), Arc::clone(&stop), Arc::clone(&log));
+            Watcher { node, log, thread: thread::spawn(move || work(clock, &name, &stop, &shared)) }
+        };
+        let watchers = nodes.into_iter().map(watcher).collect();
+        Self { clock, stop, watchers, failures: Vec::new() }
     }
+
+    /// For a moment at which all servers run: waits until each is seen anew. The checker's rules find nothing wrong
+    /// with a node that nobody has seen.
+    pub(super) fn demand_sights(&mut self, when: &str) {
+        let since = self.clock.now();
+        for Watcher { node, log, thread } in &self.watchers {
+            let is_seen = || locked(log).sights.last().is_some_and(|sight| sight.asked >= since);
+            let waited = wait::until_true("a sight", SIGHT_LIMIT, || Ok(is_seen() || thread.is_finished()));
+            if waited.is_err() || !is_seen() {
+                self.failures.push(format!("{node} was not seen {when}: {}", locked(log).last_error));
+            }
+        }
+    }
+
+    /// What they saw, in the order of time, and where they have failed.
+    pub(super) fn stop(mut self) -> (Vec<Sight>, Vec<String>) {
+        self.stop.store(true, Ordering::Relaxed);
+        let (mut sights, mut failures) = (Vec::new(), std::mem::take(&mut self.failures));
+        for Watcher { node, log, thread } in self.watchers.drain(..) {
+            if thread.join().is_err() {
+                failures.push(format!("the watcher of {node} has panicked"));
+            }
+            let mut log = locked(&log);
+            failures
+                .extend(log.mistake.take().map(|text| format!("{node} has refused the watcher's question: {text}")));
+            sights.append(&mut log.sights);
+        }
+        sights.sort_by_key(|sight| sight.asked);
+        (sights, failures)
+    }
+}
+
+fn locked(log: &Mutex<Log>) -> MutexGuard<'_, Log> {
+    log.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Drop for Watch {
@@ -60,13 +112,13 @@ impl Drop for Watch {
     }
 }
 
-fn watch(clock: Clock, node: &str, stop: &AtomicBool) -> Vec<Sight> {
-    let mut sights = Vec::new();
+fn watch(clock: Clock, node: &str, stop: &AtomicBool, log: &Mutex<Log>) {
     let mut open = None;
     while !stop.load(Ordering::Relaxed) {
         let line = match open.take().map_or_else(|| enter(node), Ok) {
             Ok(line) => line,
-            Err(_) => {
+            Err(error) => {
+                locked(log).last_error = error.to_string();
                 thread::sleep(RETRY_PAUSE);
                 continue;
             }
@@ -74,15 +126,20 @@ fn watch(clock: Clock, node: &str, stop: &AtomicBool) -> Vec<Sight> {
         let asked = clock.now();
         match line.ask(ANSWER_LIMIT, look) {
             Ok(sight) => {
-                sights.push(Sight { node: node.to_owned(), asked, answered: clock.now(), ..sight });
+                locked(log).sights.push(Sight { node: node.to_owned(), asked, answered: clock.now(), ..sight });
                 open = Some(line);
                 thread::sleep(PAUSE);
             }
-            Err(line::Trouble::Silence) => thread::sleep(SILENCE_PAUSE),
-            Err(_) => thread::sleep(RETRY_PAUSE),
+            Err(trouble) => {
+                let text = trouble.text();
+                if OWN_MISTAKES.iter().any(|class| text.starts_with(class)) {
+                    locked(log).mistake = Some(text.clone());
+                }
+                locked(log).last_error = text;
+                thread::sleep(if matches!(trouble, line::Trouble::Silence) { SILENCE_PAUSE } else { RETRY_PAUSE });
+            }
         }
     }
-    sights
 }
 
 /// Each boot of a node is another network namespace; the connection's own thread inherits that of this one.
@@ -115,4 +172,19 @@ fn look(server: &mut Client) -> std::result::Result<Sight, Error> {
         timeline: u32::try_from(row.try_get::<_, i32>(2)?).unwrap_or_default(),
         lsn: u64::try_from(row.try_get::<_, i64>(3)?).unwrap_or_default(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_watcher_that_sees_nothing_or_panics_is_reported() {
+        let mut watch = Watch::of(vec!["db1".to_owned()], Clock::start(), |_, _, _, log| {
+            locked(log).last_error = "no route".to_owned();
+            panic!("on purpose");
+        });
+        watch.demand_sights("at first");
+        assert_eq!(watch.stop().1, ["db1 was not seen at first: no route", "the watcher of db1 has panicked"]);
+    }
 }

@@ -19,8 +19,9 @@
 //! | one copy | under the agent's `sync`: a command has left no standby that confirms commits |
 //! | disturbed | commands alone have made clients wait or fail |
 //! | misleading | `status` contradicts the clients, or its advice leads nowhere |
+//! | unwatched | a watcher has failed, or has not seen a server that ran |
 //!
-//! Where the record has a gap, nothing is reported: a finding is a proof. What this cannot see is said at each rule.
+//! Where the record has a gap, the other rules report nothing. What this cannot see is said at each rule.
 
 mod case;
 mod destroyed;
@@ -41,12 +42,13 @@ mod stale;
 mod stretch;
 mod unhealed;
 mod untrue;
+mod unwatched;
 mod vanished;
 
 use self::case::Case;
 use super::record::{Campaign, Finding, Round};
 
-const RULES: [fn(&Case<'_>) -> Vec<Finding>; 15] = [
+const RULES: [fn(&Case<'_>) -> Vec<Finding>; 16] = [
     lost::findings,
     invented::findings,
     doubled::findings,
@@ -62,6 +64,7 @@ const RULES: [fn(&Case<'_>) -> Vec<Finding>; 15] = [
     untrue::findings,
     disturbed::findings,
     misleading::findings,
+    unwatched::findings,
 ];
 
 /// All findings of all rounds, in the order of the rounds.

@@ -267,6 +267,7 @@ fn blank(number: usize, began: Micros) -> Round {
         writes,
         reads,
         sights,
+        unwatched: Vec::new(),
         views,
         promotions,
         load_mb: 0,

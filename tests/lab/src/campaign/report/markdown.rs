@@ -174,6 +174,7 @@ fn word(verdict: Verdict) -> &'static str {
         Verdict::OneCopy => "one copy",
         Verdict::Disturbed => "disturbed by commands",
         Verdict::Misleading => "misleading status",
+        Verdict::Unwatched => "unwatched",
         Verdict::Hung => "hung",
         Verdict::Refused => "refused though covered",
     }
