@@ -213,7 +213,8 @@ fn whom(kind: Kind) -> Whom {
         | Kind::ForgottenBan
         | Kind::CleanedUp
         | Kind::RestoredBackup
-        | Kind::DirectoryPutBack => Whom::Either,
+        | Kind::DirectoryPutBack
+        | Kind::LossAccepted => Whom::Either,
     }
 }
 
@@ -250,7 +251,8 @@ fn lasts_ms(kind: Kind) -> Option<RangeInclusive<u64>> {
         | Kind::ForgottenBan
         | Kind::CleanedUp
         | Kind::RestoredBackup
-        | Kind::DirectoryPutBack => None,
+        | Kind::DirectoryPutBack
+        | Kind::LossAccepted => None,
     }
 }
 

@@ -45,6 +45,8 @@ pub(crate) enum Kind {
     CleanedUp,
     RestoredBackup,
     DirectoryPutBack,
+    /// The primary writes alone, is lost, and is given up by `accept-loss`.
+    LossAccepted,
 }
 
 /// Whom a fault hits, by the role of that moment.

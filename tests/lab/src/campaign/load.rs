@@ -25,8 +25,9 @@ const TURNS_BEFORE: usize = 2;
 const FREE_BYTES: u64 = 6 << 30;
 
 /// How much a round's load writes at a time; 0 is no load. A small volume for WAL is filled by its fault, and by nothing else.
+/// A primary that writes alone has to keep its WAL for the rewind.
 pub(super) fn megabytes(seed: u64, round: usize, faults: &[Fault]) -> u64 {
-    if faults.iter().any(|fault| fault.kind == Kind::WalVolumeFull) {
+    if faults.iter().any(|fault| matches!(fault.kind, Kind::WalVolumeFull | Kind::LossAccepted)) {
         return 0;
     }
     let round = u64::try_from(round).unwrap_or_default();

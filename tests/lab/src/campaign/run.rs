@@ -332,11 +332,16 @@ impl Runner {
         let (seed, nodes) = (self.campaign.seed, self.wish.nodes.len());
         let mut rounds: Box<dyn Iterator<Item = Vec<Fault>>> = Box::new(draw::draw(seed, nodes));
         // The slips are this agent's promises.
-        if !args.without.contains(&Extra::Slips) && args.agent == Agent::Pgbaton {
+        let has_slips = !args.without.contains(&Extra::Slips) && args.agent == Agent::Pgbaton;
+        if has_slips {
             rounds = Box::new(sequences::with_slips(seed, nodes.saturating_sub(1), rounds));
         }
         if !args.without.contains(&Extra::Sequences) {
             rounds = Box::new(sequences::sequences(seed, rounds));
+        }
+        // Where commits are synchronous, the checker excuses no loss. The neighbour would need a command of its own.
+        if has_slips && !self.wish.profile.is_synchronous() && !self.wish.profile.has_neighbour() {
+            rounds = Box::new(sequences::with_losses(rounds));
         }
         rounds
     }

@@ -11,6 +11,7 @@ const SIEGE: usize = 10;
 /// One round in so many.
 const ROUNDS_PER_SEQUENCE: u64 = 5;
 const SEQUENCES_PER_SIEGE: u64 = 3;
+const ROUNDS_PER_LOSS: u64 = 8;
 const ROUNDS_PER_SLIP: u64 = 3;
 /// How long after a round's first fault a slip is made, in milliseconds.
 const SLIP_MS: std::ops::RangeInclusive<u64> = 0..=6_000;
@@ -53,6 +54,15 @@ fn last(faults: &[Fault]) -> u64 {
 
 fn needs_volume(round: &[Fault]) -> bool {
     round.iter().any(|fault| fault.kind == Kind::WalVolumeFull)
+}
+
+/// Adds a round that ends in `accept-loss` after every so many.
+pub(super) fn with_losses(rounds: impl Iterator<Item = Vec<Fault>>) -> impl Iterator<Item = Vec<Fault>> {
+    let loss =
+        || vec![Fault { kind: Kind::LossAccepted, victim: Victim::Primary, lasts_ms: 0, after_ms: 0, choice: 0 }];
+    (1..)
+        .zip(rounds)
+        .flat_map(move |(number, round)| [round].into_iter().chain((number % ROUNDS_PER_LOSS == 0).then(loss)))
 }
 
 /// Adds a slip of an administrator to one round in three.

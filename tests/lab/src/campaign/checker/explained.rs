@@ -58,7 +58,7 @@ fn explains(kind: Kind) -> &'static [&'static str] {
         Kind::StopPostmaster | Kind::Freeze | Kind::Cut | Kind::CutOneDirection => WHILE_IT_STANDS_STILL,
         Kind::WalVolumeFull | Kind::BadConfiguration | Kind::NonsenseByAlterSystem => WHILE_IT_CANNOT_WRITE,
         Kind::KillAgent => ANY,
-        Kind::PowerLossOne | Kind::PowerLossTwo | Kind::PowerLossAll => WHILE_IT_LOSES_POWER,
+        Kind::PowerLossOne | Kind::PowerLossTwo | Kind::PowerLossAll | Kind::LossAccepted => WHILE_IT_LOSES_POWER,
         Kind::CutReplication
         | Kind::KillAttributeDaemon
         | Kind::KillScheduler

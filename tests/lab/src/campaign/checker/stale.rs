@@ -87,7 +87,8 @@ fn silences(kind: Kind) -> bool {
         | Kind::PromotedByHand
         | Kind::ServicesRestarted
         | Kind::RestoredBackup
-        | Kind::DirectoryPutBack => true,
+        | Kind::DirectoryPutBack
+        | Kind::LossAccepted => true,
         Kind::KillPostmaster
         | Kind::KillBackend
         | Kind::KillStartup

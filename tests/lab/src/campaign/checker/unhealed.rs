@@ -6,6 +6,7 @@
 use super::case::{Case, position};
 use super::explained::is_explained;
 use crate::campaign::commands::record::Command;
+use crate::campaign::fault::Kind;
 use crate::campaign::record::{Finding, KeptAside, Promotion, Verdict};
 use crate::profile::Rejoin;
 
@@ -14,7 +15,7 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     let failures = aftermath.failures.iter().filter(|failure| !is_explained(case, failure));
     let failures = failures.map(|failure| format!("no fault of the round explains the failed action '{failure}'"));
     let kept = aftermath.kept.iter().filter(|kept| !is_due(case, kept)).map(without_reason);
-    let texts = not_healed(case).into_iter().chain(failures).chain(kept);
+    let texts = not_healed(case).into_iter().chain(not_accepted(case)).chain(failures).chain(kept);
     texts.map(|text| case.finding(Verdict::Unhealed, text)).collect()
 }
 
@@ -22,6 +23,12 @@ fn not_healed(case: &Case<'_>) -> Option<String> {
     let aftermath = &case.round.aftermath;
     let missing = aftermath.missing.as_deref().unwrap_or("what is missing was not told");
     aftermath.healed_after.is_none().then(|| format!("no full strength in time: {missing}"))
+}
+
+/// That fault has its round to itself, so nothing else has kept it from being made.
+fn not_accepted(case: &Case<'_>) -> Option<String> {
+    let strike = case.round.strikes.iter().find(|strike| strike.kind == Kind::LossAccepted)?;
+    strike.failed.as_ref().map(|why| format!("accept-loss has not led to a primary: {why}"))
 }
 
 fn without_reason(kept: &KeptAside) -> String {

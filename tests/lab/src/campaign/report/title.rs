@@ -41,5 +41,6 @@ pub(in crate::campaign) fn title(kind: Kind) -> &'static str {
         Kind::CleanedUp => "cleanup or refresh",
         Kind::RestoredBackup => "backup restored",
         Kind::DirectoryPutBack => "data directory emptied and put back",
+        Kind::LossAccepted => "primary given up by accept-loss",
     }
 }

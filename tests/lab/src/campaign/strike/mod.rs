@@ -10,12 +10,14 @@
 //! | `clock` | a node with another date |
 //! | `database` | what an administrator of the database does, or runs out of |
 //! | `operator` | what an administrator of the cluster does |
+//! | `loss` | a primary whose last commits are given up |
 //! | `slips` | what administrators do by mistake, or forget |
 
 mod agent;
 mod clock;
 mod cluster_daemons;
 mod database;
+mod loss;
 mod network;
 mod operator;
 mod power;
@@ -97,6 +99,7 @@ fn takes_its_node_away(kind: Kind) -> bool {
         | Kind::CutOneDirection
         | Kind::Freeze
         | Kind::KillController
+        | Kind::LossAccepted
         | Kind::WalVolumeFull => true,
         Kind::KillPostmaster
         | Kind::KillBackend
@@ -166,6 +169,7 @@ fn make(scene: &Scene<'_>) -> Result<Made> {
         Kind::CleanedUp => slips::clean_up(scene),
         Kind::RestoredBackup => slips::restored_backup(scene),
         Kind::DirectoryPutBack => slips::directory_put_back(scene),
+        Kind::LossAccepted => loss::accept(scene),
         Kind::ClockSet => clock::set(scene),
     }
 }
