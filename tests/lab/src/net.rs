@@ -166,6 +166,18 @@ pub(crate) fn make_detour(port: &str) -> Result<[String; 2]> {
     Ok([near, far])
 }
 
+/// The same with a cable in place of the taps, which carries this rate in each direction.
+pub(crate) fn make_narrow_detour(port: &str, rate: &str) -> Result<[String; 2]> {
+    let [detour, near, far] = detour_of(port);
+    add_bridge(&detour)?;
+    ip(&["link", "add", &near, "type", "veth", "peer", "name", &far])?;
+    for (end, bridge) in [(&near, detour), (&far, bridge_for(port)?)] {
+        tc(&["qdisc", "add", "dev", end, "root", "tbf", "rate", rate, "burst", "256kb", "latency", "50ms"])?;
+        ip(&["link", "set", "dev", end, "master", &bridge, "up"])?;
+    }
+    Ok([near, far])
+}
+
 /// A bridge passes packets to a tap only some time after a program has opened it.
 pub(crate) fn forwards(tap: &str) -> Result<bool> {
     Ok(run::run(Command::new("bridge").args(["link", "show", "dev", tap]), LIMIT)?.stdout.contains("state forwarding"))

@@ -18,6 +18,7 @@ use super::{Clock, checker, commands, conditions, draw, load, sequences};
 use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
+use crate::harness::conditions::Condition;
 use crate::harness::machine::Machine;
 use crate::harness::{Lab, full_strength};
 use crate::node::power_cut::Disks;
@@ -61,10 +62,13 @@ pub(crate) struct CampaignArgs {
     /// Only rounds with faults of these kinds, parted by commas; of slips alone only these
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Kind>,
+    /// Every round under one of these conditions, parted by commas
+    #[arg(long, value_enum, value_delimiter = ',')]
+    conditions: Vec<Condition>,
     /// The resource agent to run
     #[arg(long, value_enum, default_value = "pgbaton")]
     agent: Agent,
-    /// What the cluster is like: drawn by the seed, plain, another name, or choices like slots=yes,rejoin=clone
+    /// What the cluster is like: drawn by the seed, plain, usual (plain with a drawn archive), another name, or choices like slots=yes,rejoin=clone
     #[arg(long, default_value = "drawn", value_parser = Wanted::read)]
     profile: Wanted,
     /// How many nodes, whatever the profile says: 3, 5, or 2 with a quorum device
@@ -100,6 +104,8 @@ pub(crate) struct CampaignArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wanted {
     Drawn,
+    /// The plain one, but for a drawn archive.
+    Usual,
     This(Profile),
 }
 
@@ -107,6 +113,7 @@ impl Wanted {
     fn read(text: &str) -> std::result::Result<Self, String> {
         match text {
             "drawn" => Ok(Self::Drawn),
+            "usual" => Ok(Self::Usual),
             text => text.parse().map(Self::This),
         }
     }
@@ -131,7 +138,7 @@ enum Extra {
     Slips,
     /// Faults before full strength is back
     Sequences,
-    /// Slow links, addresses and nodes
+    /// Slow links, disks, addresses and nodes, and storms of logins
     Conditions,
 }
 
@@ -213,7 +220,8 @@ fn profile(args: &CampaignArgs, seed: u64) -> Result<Profile> {
     let mut profile = match (args.profile, args.agent) {
         (Wanted::This(profile), _) => profile,
         (Wanted::Drawn, Agent::Pgbaton) => Profile::draw(seed),
-        (Wanted::Drawn, Agent::Pgsqlms | Agent::Pgsql) => Profile::default(),
+        (Wanted::Usual, Agent::Pgbaton) => Profile::draw_archive(seed),
+        (Wanted::Drawn | Wanted::Usual, Agent::Pgsqlms | Agent::Pgsql) => Profile::default(),
     };
     if let Some(count) = args.nodes {
         profile.nodes = match count {
@@ -310,14 +318,13 @@ impl Runner {
             Some(_) => Box::new((1..).zip(commands::draw::rounds(seed))),
             None => Box::new(self.wanted_rounds(args).map(|(number, faults)| (number, (Vec::new(), faults)))),
         };
-        let drawn = rounds.zip(conditions::draw(seed, self.wish.nodes.clone()));
+        let drawn = rounds.zip(conditions::draw(seed, self.wish.nodes.clone(), args.conditions.clone()));
         drawn.map(move |((number, (administrators, faults)), condition)| {
             let condition = condition.filter(|_| !args.without.contains(&Extra::Conditions));
-            // Such a link carries some megabytes a second, and a standby would take minutes to catch up. Commands are
-            // refused for a standby that lags.
-            let is_thin = condition.as_ref().is_some_and(|(condition, _)| condition.is_of_link());
-            let has_load = !is_thin && administrators.is_empty() && !args.without.contains(&Extra::Load);
-            let load_mb = if has_load { load::megabytes(seed, number, &faults) } else { 0 };
+            // Commands are refused for a standby that lags.
+            let has_load = administrators.is_empty() && !args.without.contains(&Extra::Load);
+            let drawn = if has_load { load::megabytes(seed, number, &faults) } else { 0 };
+            let load_mb = condition.as_ref().map_or(drawn, |(condition, _)| condition.load(drawn));
             (number, Script { faults, administrators, load_mb, condition })
         })
     }

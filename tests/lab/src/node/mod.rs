@@ -11,5 +11,6 @@ pub(crate) mod power_cut;
 mod preload;
 pub(crate) mod resolver;
 pub(crate) mod sbd;
+pub(crate) mod slow_disk;
 pub(crate) mod syslog;
 pub(crate) mod systemd;

@@ -3,7 +3,7 @@
 
 use clap::ValueEnum;
 
-use super::{Cascade, Profile, Slots};
+use super::{Archive, Cascade, Profile, Slots};
 use crate::campaign::dice::{Dice, Purpose};
 
 impl Profile {
@@ -18,6 +18,12 @@ impl Profile {
         };
         let later = Self { neighbour: choice(&mut dice), setup: choice(&mut dice), ..profile };
         if later.clash().is_none() { later } else { profile }
+    }
+
+    /// The plain one, with an archive for two seeds in three.
+    pub(crate) fn draw_archive(seed: u64) -> Self {
+        let all = Archive::value_variants();
+        Self { archive: all[Dice::with(seed, Purpose::Profile).index(all.len())], ..Self::default() }
     }
 }
 
@@ -104,7 +110,15 @@ mod tests {
             "layout=linked",
             "constraint=ban",
             "neighbour=yes",
+            "archive=primary",
+            "archive=always",
         ];
         assert!(wanted.iter().all(|word| words.contains(word)), "{words:?}");
+    }
+
+    #[test]
+    fn the_usual_cluster_draws_its_archive_and_nothing_else() {
+        let drawn: BTreeSet<_> = (0..30).map(|seed| Profile::draw_archive(seed).to_string()).collect();
+        assert_eq!(Vec::from_iter(drawn), ["archive=always", "archive=primary", "plain"]);
     }
 }

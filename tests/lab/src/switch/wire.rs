@@ -1,5 +1,5 @@
-//! A node's cable that delays or loses packets. Not every kernel has netem, so the packets go through VDE's `wirefilter`:
-//! the node's port is on a bridge of its own, from which two taps lead to the others.
+//! A node's cable that is narrow, or delays or loses packets. Not every kernel has netem, so the latter go through VDE's
+//! `wirefilter`: the node's port is on a bridge of its own, from which two taps lead to the others.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -24,8 +24,9 @@ impl Wire {
         let flaw = match word {
             "slow" => ["-d", "10+4"],
             "long" => ["-d", "5"],
+            "narrow" => return Self::narrow(port),
             "lossy" => ["-l", "1"],
-            _ => return unexpected(format!("'{word}' is not one of slow, long, lossy")),
+            _ => return unexpected(format!("'{word}' is not one of slow, long, narrow, lossy")),
         };
         let mut wire = Wire { port: port.to_owned(), programs: Vec::new() };
         let [near, far] = net::make_detour(port)?;
@@ -34,6 +35,13 @@ impl Wire {
         wire.start(Command::new("vde_switch").args(["--hub", "--tap", &near, "--sock"]).arg(&hub))?;
         wait::until_true("the wire's hub", LIMIT, || Ok(hub.join("ctl").exists()))?;
         wire.start(Command::new("wirefilter").args(["-v", &format!("{}:tap://{far}", hub.display())]).args(flaw))?;
+        wait::until_true("the wire's two ends", LIMIT, || Ok(net::forwards(&near)? && net::forwards(&far)?))?;
+        net::use_detour(port).map(|()| wire)
+    }
+
+    fn narrow(port: &str) -> Result<Self> {
+        let wire = Wire { port: port.to_owned(), programs: Vec::new() };
+        let [near, far] = net::make_narrow_detour(port, "200mbit")?;
         wait::until_true("the wire's two ends", LIMIT, || Ok(net::forwards(&near)? && net::forwards(&far)?))?;
         net::use_detour(port).map(|()| wire)
     }
