@@ -10,6 +10,7 @@ use crate::operator::context::{Context, judge_all, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::ignoring;
 use crate::operator::output::Tone;
+use crate::operator::patience;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
 use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
 use crate::policy::findings::gate;
@@ -74,7 +75,8 @@ impl Plan {
     /// A preference for another node would interrupt the clients a second time, as soon as that node is ranked again.
     fn if_it_lasts(self, context: &Context) -> Result<Self, Error> {
         let asked = self.preference.in_copy(&context.snapshot.cib, true);
-        let after = self.preference.in_copy(&scheduler::outcome(&asked, context.options.deadline(5))?, false);
+        let outcome = patience::look(context.options.deadline(5), |limit| scheduler::outcome(&asked, limit))?;
+        let after = self.preference.in_copy(&outcome, false);
         let scores = BTreeMap::from([(self.to.clone(), Score::PRIMARY), (self.from.clone(), Score::of_rank(0))]);
         let next = context.plan_of(&scheduler::supposing(&after, &context.cluster, &scores, true))?;
         let is_ours = |step: &&Planned| step.resource == context.definition.resource;
