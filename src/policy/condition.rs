@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | standby, streams | `streaming`, or `catching up` far behind | no |
 //! | standby, replay paused, or at its recovery target, or by settings lower than the primary's | `paused` | yes |
-//! | standby, streams, and [gets no closer](super::standby_health) | `stalled` | yes |
+//! | standby, streams, and gets no closer (`standby_health`) | `stalled` | yes |
 //! | standby, needs WAL the primary has removed | `catching up from its archive`, while that may help | yes |
 //! | standby, does not stream | `not streaming`, or what keeps it from following | yes |
 //! | standby, does not stream, and has no room for a segment | `no space for WAL` | yes |

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | has a score, and is not connected or in state `startup` | publishes its oldest WAL: the node may need a rewind or a clone |
 //! | is a running standby in state `startup`, and the last monitor saw that state too | switches to the next WAL segment |
-//! | is connected, and [stalled](crate::policy::standby_health) | counts it as not connected |
+//! | is connected, and stalled (`standby_health`) | counts it as not connected |
 //! | is in state `streaming`, or the agent's role may not see its state | counts it as streaming |
 //!
 //! A connection whose node was lost during its startup lingers for hours, so that state does not prove a node is there.

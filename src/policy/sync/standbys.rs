@@ -18,7 +18,7 @@
 //! | has not replayed what the previous monitor saw, under `remote_apply` | no |
 //! | streams, is not far behind, and has replayed what existed when it connected | yes; after a loss only when it has streamed for a while |
 //!
-//! A [stalled](crate::policy::standby_health) standby is far behind, however little it lacks.
+//! A stalled (`standby_health`) standby is far behind, however little it lacks.
 //!
 //! The replay shows that a rewound standby is consistent. The while is 5 s, and doubles with every loss up to a minute.
 //! It is waived when too few count under `strict`, and so is an announced stop, which may have been called off. When too
