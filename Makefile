@@ -248,7 +248,7 @@ campaign: lab-ready
 COMMANDS ?= 60
 .PHONY: campaign-commands
 campaign-commands: lab-ready
-	@status=0; $(LAB) campaign --install $(DEB) --commands $(COMMANDS) --profile $(if $(filter file,$(origin PROFILE)),plain,$(PROFILE)) \
+	@status=0; $(LAB) campaign --install $(DEB) --commands $(COMMANDS) --profile $(if $(filter file,$(origin PROFILE)),usual,$(PROFILE)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(SYNC),--sync $(SYNC)) $(if $(PGBOUNCER),--pgbouncer) $(if $(WITHOUT),--without $(WITHOUT)) \
 		|| status=$$?; $(LAB) down; exit $$status
 
