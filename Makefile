@@ -140,6 +140,7 @@ lab-ready: lab-check has-cargo
 
 lab-image:
 	@$(LAB) sandbox -- true
+	$(if $(LAB_LAYER),@LAB_PG=$(LAB_LAYER) $(LAB) sandbox -- true)
 
 # A package of `make build`'s binary, for machines like this one. The lab's nodes install it.
 PACK = packaging/pack deb "$$(dpkg --print-architecture)"
@@ -149,6 +150,7 @@ deb: build
 
 .PHONY: test test-long lint
 # The scenarios wait much of their time, so the other tests are compiled beside them.
+test: export LAB_LAYER = 15+17-servers
 test: lab-ready
 	@$(MAKE) --no-print-directory --keep-going --jobs $(SHARD_TARGETS) test-build SHORT=1
 	@$(MAKE) --no-print-directory test-agent SHORT=1
