@@ -2,6 +2,7 @@
 
 #define _GNU_SOURCE
 #include <errno.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -14,9 +15,12 @@ static void take(long microseconds) {
     errno = before;
 }
 
-/* 8 MB a second. */
+/* 8 MB a second. Each byte in the file adds that delay once more. */
 ssize_t pread(int file, void *to, size_t bytes, off_t at) {
-    take(bytes / 8);
+    struct stat found;
+    int before = errno;
+    if (stat(SWITCH_FILE, &found) == 0) take(bytes / 8 * (1 + found.st_size));
+    errno = before;
     return syscall(SYS_pread64, file, to, bytes, at);
 }
 

@@ -55,6 +55,7 @@ mod sigkill_of_the_primarys_processes;
 mod sigstop_of_the_primarys_postmaster;
 mod sites;
 mod slots_and_their_bound;
+mod slow_replay;
 mod standby_mode_of_the_primarys_node;
 mod switchover_and_back;
 mod switchover_to_a_lagging_standby;
@@ -272,6 +273,7 @@ pub(crate) const ALL: &[Scenario] = &[
         "power_loss_while_restarted_standbys_differ",
         power_loss_while_a_standby_is_behind::power_loss_while_restarted_standbys_differ,
     ),
+    scenario("power_loss_during_a_slow_replay", slow_replay::power_loss_during_a_slow_replay),
     scenario("best_node_is_banned", best_may_not_be_promoted::best_node_is_banned),
     scenario("best_node_is_excluded_by_a_rule", best_may_not_be_promoted::best_node_is_excluded_by_a_rule),
     scenario("best_node_delays_its_replay", best_may_not_be_promoted::best_node_delays_its_replay),
