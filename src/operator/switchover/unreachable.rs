@@ -29,6 +29,8 @@ pub(super) struct Plan {
     to: NodeName,
     /// How far the target has replayed.
     replayed: Position,
+    /// A standby has every synchronous commit, so the election does not wait for the stopped primary.
+    is_final: bool,
 }
 
 impl Plan {
@@ -66,13 +68,19 @@ impl Plan {
         if let Some(better) = standbys.into_iter().find(has_more) {
             return Err(refusal(format!("{better} has more WAL than {to}, so only that node can take over at once")));
         }
-        let plan = Plan { from: from.clone(), to: to.clone(), replayed: Position { end: replayed, ..server.position } };
+        let is_final = overview.durable.claim.claim().is_some_and(|claim| claim.copies > 1);
+        let plan = Plan {
+            from: from.clone(),
+            to: to.clone(),
+            is_final,
+            replayed: Position { end: replayed, ..server.position },
+        };
         plan.check_wal(context).map_err(refusal)?;
         Ok(Some(plan))
     }
 
     fn check_wal(&self, context: &Context) -> Result<(), String> {
-        let Plan { from, to, replayed } = self;
+        let Plan { from, to, replayed, .. } = self;
         let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
         match commits::of_clients_since(&instance, *replayed, context.options.deadline(60)) {
             Ok(0) => Ok(()),
@@ -83,7 +91,7 @@ impl Plan {
 
     /// Prints the checks, and returns the warning among them.
     pub(super) fn present(&self, context: &Context) -> String {
-        let Plan { from, to, replayed } = self;
+        let Plan { from, to, replayed, .. } = self;
         let warning =
             format!("no standby can connect to {from}, so its instance is stopped, and then has to be rewound");
         context.out.labelled(Tone::Warning, "warn  ", &warning);
@@ -104,7 +112,7 @@ impl Plan {
         why: Option<&str>,
         wait: Duration,
     ) -> Result<(), Error> {
-        let Plan { from, to, replayed } = self;
+        let Plan { from, to, replayed, .. } = self;
         course::begin(yes, &format!("Stop the instance on {from} and promote {to}?"), "yes")?;
         // The answer may have taken any time.
         if !yes && Plan::make(&context.again()?, Some(to.as_str()))?.is_none() {
@@ -114,7 +122,11 @@ impl Plan {
         overruling::apply(&context.cluster, clone, &Overruling::Stop(from.clone(), *replayed), limit())?;
         context.out.step(&format!("having the instance on {from} stopped"));
         let primary = self.replace_stopped(context, why, wait);
-        overruling::lift_bans(clone, limit())?;
+        // Its next start would rewind it.
+        let stays_stopped = self.is_final && primary.is_err();
+        if !stays_stopped {
+            overruling::lift_bans(clone, limit())?;
+        }
         match primary? {
             primary if primary == *to => Ok(()),
             other => Err(Exit::Attention.because(format!("{other} is the primary, because the election chose it"))),
@@ -123,12 +135,23 @@ impl Plan {
 
     fn replace_stopped(&self, context: &Context, reason: Option<&str>, wait: Duration) -> Result<NodeName, Error> {
         let from = &self.from;
-        let taken_back = |why: &str| Exit::Attention.because(format!("taken back, so {from} starts again: {why}"));
+        let failed = |why: &str| {
+            Exit::Attention.because(if self.is_final {
+                format!(
+                    "{why}; a standby with every synchronous commit may be promoted all the same, so {from} stays \
+                     banned for an hour: its next start would rewind it; see pgbaton status"
+                )
+            } else {
+                format!("taken back, so {from} starts again: {why}")
+            })
+        };
         if !course::follow(wait, || self.is_stopped(context)) {
-            return Err(taken_back("it was not stopped in time, or the command was interrupted"));
+            return Err(failed("it was not stopped in time, or the command was interrupted"));
         }
         // Clients on this node, or on a network that still works, could commit until now.
-        self.check_wal(context).map_err(|why| taken_back(&with_way_out(context, from, &why)))?;
+        if let Err(why) = self.check_wal(context) {
+            return Err(failed(&if self.is_final { why } else { with_way_out(context, from, &why) }));
+        }
         context.out.step(&format!("{from} is stopped, and {} has all commits of its clients", self.to));
         accept_loss::give_up_idle_wal(context, (from, &self.to), self.replayed, reason, wait)
     }
