@@ -332,6 +332,8 @@ pub(crate) struct ReachabilityNotes {
     /// Each with the time of its last reply.
     pub failed_standbys: BTreeMap<NodeName, String>,
     pub reaches_a_standby: bool,
+    /// It did so earlier, so no firewall admits only the virtual address.
+    pub has_reached_a_standby: bool,
     /// Until then it does not matter whether it does.
     pub turned_down_until_ms: u64,
     /// For the attribute `-about`.

@@ -54,7 +54,9 @@ pub(crate) fn examine_successor(cx: &Context, session: &Session, successor: &Nod
     let _ = standbys::write_a_record(session, limit(cx));
     std::thread::sleep(PATIENT);
     let Some(mut second) = try_standbys(cx, session, &first) else { return false };
-    if !before.names(successor) {
+    // A primary that is stopped in any case would only be left without a successor.
+    let can_stay = cx.notes.load().transition.stop_planned != Some(true);
+    if can_stay && (before.has_reached_a_standby || !before.names(successor)) {
         second.turned_down_until_ms = ms_since_boot() + TURNED_DOWN_MS;
     }
     let is_turned_down = without_score(&second).any(|node| node == *successor);
@@ -81,6 +83,7 @@ fn try_standbys(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
         }
         found.failed_standbys.insert(client.node.clone(), client.replied_at.clone());
     }
+    found.has_reached_a_standby = before.has_reached_a_standby || found.reaches_a_standby;
     // A server need not listen on the address that its own connections come from.
     for node in unreached_among(cx, &suspects, clients.first()?.port) {
         found.unreached.push(Unreached { node, is_cut_off: false, has_other_route: false });
