@@ -60,7 +60,13 @@ pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
 fn could_commit(facts: &Facts, node: &NodeName, voters: &Nodes) -> bool {
     let stuck_with = |node: &NodeName| facts.next_starts.get(node)?.stuck_with.as_ref();
     let (Some(present), Ok(Some(wish))) = (stuck_with(node), Wish::of(&facts.parameters)) else { return true };
-    let wanted = at_promotion(node, &Known::of(&facts.overview.durable), Some(&wish), voters);
+    let known = Known::of(&facts.overview.durable);
+    // One that could not be promoted itself votes as unfit, and the candidate names no such standby.
+    let is_fit = |voter: &&NodeName| {
+        let both = stuck_with(voter).zip(at_promotion(voter, &known, Some(&wish), voters));
+        both.is_none_or(|(present, wanted)| is_as_strict(present, &wanted))
+    };
+    let wanted = at_promotion(node, &known, Some(&wish), &voters.iter().filter(is_fit).cloned().collect());
     let needs_new_upstream = facts.parameters.follow() == Ok(Follow::Promoted);
     let follows = |it: &&NodeName| voters.contains(*it) && !(needs_new_upstream && stuck_with(it).is_some());
     wanted.is_none_or(|wanted| is_as_strict(present, &wanted))
@@ -158,7 +164,7 @@ mod tests {
     fn files_that_rule_out_a_failover_are_announced() {
         for (follow, lists, is_announced) in [
             ("conninfo", ["srv3", "srv2"], false),
-            ("conninfo", ["srv1 srv3", "srv2"], false),
+            ("conninfo", ["srv1 srv3", "srv2"], true),
             ("conninfo", ["srv1 srv3", "srv1 srv2"], true),
             ("conninfo", ["", ""], true),
             ("promoted", ["srv3", "srv2"], true),
