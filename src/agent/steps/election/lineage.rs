@@ -95,6 +95,10 @@ pub(crate) fn adopt_or_find_fork(cx: &Context, timeline: Timeline, durable: &Dur
 fn publish_and_compare(cx: &Context, timeline: Timeline, durable: &Durable) -> Result<bool, Failure> {
     let (cluster, deadline) = (cx.cluster(), cx.deadline().at_most(QUESTIONS));
     let (Some(record), None) = (&durable.record, promise::wrote_on(cx.instance())) else { return Ok(false) };
+    // A restored backup may lack commits that this node had as the primary.
+    if is_noted(cx.instance()) {
+        return Ok(false);
+    }
     let mut own = cx.timelines().identified(timeline, deadline).map_err(Failure::of)?;
     // A checkpoint may have removed the record that identifies the promotion.
     if let Some(noted) = promise::timeline_by_hand(cx.instance()).filter(|noted| noted.is_same(&own.last())) {
