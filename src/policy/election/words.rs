@@ -4,8 +4,7 @@ use std::fmt;
 
 use super::candidacy::Objection;
 use super::overruling::Overruling;
-use super::rules::{Ground, Grounds, Verdict, missing_bytes};
-use crate::policy::lifecycle::progress::CLOSE;
+use super::rules::{Ground, Grounds, REPLAY_TOLERANCE, Verdict, missing_bytes};
 use crate::types::{Claim, NodeName, Nodes, Position, Reach, Stored, Vote, listed};
 
 /// Why the WAL of a node that has reported its position is hidden all the same.
@@ -170,9 +169,10 @@ fn waiting_in_words(candidate: &NodeName, others: &[(NodeName, Vote)]) -> String
 fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u64) -> String {
     let mb = to_replay >> 20;
     match other {
-        _ if to_replay <= CLOSE => format!(
-            "{} is still recovering, with little WAL to replay; waiting for it; after a crash PostgreSQL syncs each \
-             file first, which recovery_init_sync_method = syncfs (14 and newer) speeds up",
+        _ if to_replay <= REPLAY_TOLERANCE => format!(
+            "{} is still recovering, with little WAL to replay ({mb} MB); waiting for it; its disk may be slow, and \
+             after a crash PostgreSQL syncs each file first, which recovery_init_sync_method = syncfs (14 and \
+             newer) speeds up",
             other.unwrap_or(candidate)
         ),
         None => format!(
