@@ -100,6 +100,12 @@ impl ControlData {
             || (self.state == ControlState::ShutDownInRecovery && self.min_recovery.is_some())
     }
 
+    /// A position that every recovery of this instance has to pass. A primary has no minimum recovery point, and cannot
+    /// go back before its checkpoint either.
+    pub(crate) fn reached(&self) -> Position {
+        self.min_recovery.unwrap_or(Position { timeline: self.timeline, end: Lsn(self.checkpoint.0.saturating_add(1)) })
+    }
+
     /// Whether the last checkpoint is on an older timeline than the replayed WAL. Before version 16, `pg_rewind` goes
     /// by the checkpoint and does not count the newer timeline as the instance's.
     #[must_use]

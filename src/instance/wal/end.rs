@@ -37,7 +37,7 @@ pub(super) struct Begin {
 impl Begin {
     /// By the last checkpoint.
     pub(super) fn of(control: &ControlData) -> Begin {
-        Begin { timeline: control.timeline, at: control.redo, replayed: control.min_recovery }
+        Begin { timeline: control.timeline, at: control.redo, replayed: Some(control.reached()) }
     }
 }
 

@@ -162,7 +162,7 @@ pub fn youngest_timeline(instance: &Instance, control: &ControlData) -> Timeline
     let first = control.redo.segment_at(control.segment_size);
     let segments = segments_in(&pg_wal, control.segment_size);
     let found: BTreeSet<_> = segments.filter(|(_, number)| *number >= first).map(|(timeline, _)| timeline).collect();
-    let youngest = found.into_iter().rev().find(|found| leads_on_from(&pg_wal, *found, control.min_recovery));
+    let youngest = found.into_iter().rev().find(|found| leads_on_from(&pg_wal, *found, Some(control.reached())));
     youngest.unwrap_or(control.timeline).max(control.timeline)
 }
 

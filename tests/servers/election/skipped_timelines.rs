@@ -346,6 +346,35 @@ fn a_primary_that_was_stopped_and_passed_over_is_not_led_away_by_the_archive() {
     assert_eq!((old.seen(), old.sql("select n from row")), (Seen::Standby, "1".to_owned()));
 }
 
+/// No record warns of a promotion by hand. The server fetches that timeline's segment in place of its checkpoint's, and
+/// then waits or panics, depending on the bytes. The segment stays in `pg_wal`.
+#[test]
+fn a_stopped_primary_is_not_led_away_by_an_archived_promotion_by_hand() {
+    let cluster = Cluster::new();
+    let archive = empty_archive(&cluster, "archive");
+    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+    let [by_hand] = &standbys[..] else { panic!("one standby") };
+    by_hand.stop_fast();
+    by_hand.configure(&archive_into(archive.to_str().unwrap()));
+    by_hand.run_as_standby();
+    primary.await_streaming("srv2");
+    by_hand.sql("select pg_promote()");
+    archive_all_of(by_hand);
+    by_hand.crash();
+    cluster.attributes.lose_all_of("srv2");
+    primary.sql("create table row as select 1 as n");
+    primary.stop_fast();
+    cluster.take_address_away();
+    primary.configure(&restore_from(&archive));
+
+    let started = primary.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    assert_eq!(started.logged("on timeline 1 only"), 1, "{started:#?}");
+    primary.call("stop").run().expect_code(0);
+    primary.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    promote_alone(&primary);
+    assert_eq!((primary.seen(), primary.sql("select n from row")), (Seen::Primary, "1".to_owned()));
+}
+
 /// The last primary is lost, and this one has been away. What it lacks is in the archive, on a younger timeline.
 #[test]
 #[ignore = "long"]
