@@ -192,6 +192,21 @@ fn a_standby_whose_monitor_came_before_the_primarys_takes_its_slot_at_the_next()
     wait_until("the slot is in use", || primary.sql(ACTIVE) == "pgbaton_srv2");
 }
 
+/// No monitor has seen the name in effect before a rewind takes it out again.
+#[test]
+fn a_name_that_was_cleared_while_the_server_was_down_is_set_again() {
+    let (_cluster, primary, standbys) = with_slots();
+    let standby = &standbys[0];
+    standby.stop_fast();
+    let settings = fs::read_to_string(standby.data.join("postgresql.auto.conf")).unwrap();
+    standby.write("postgresql.auto.conf", &format!("{settings}primary_slot_name = ''\n"));
+    standby.call("start").parameter("slots", "yes").run_to_the_end().expect_code(0);
+    wait_until("the slots are in use", || {
+        monitor(standby, "yes");
+        primary.sql(ACTIVE) == "pgbaton_srv2 pgbaton_srv3"
+    });
+}
+
 #[test]
 #[ignore = "long"]
 fn the_name_in_copied_files_is_corrected() {

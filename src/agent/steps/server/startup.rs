@@ -175,6 +175,8 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     if launched.stays_standby {
         sync::candidate::prepare_launch(cx);
     }
+    // The new server shows what the files have, from which a rewind or a clone has removed `primary_slot_name`.
+    cx.notes.change(|notes| (notes.slots.written_name, notes.slots.name_asked_ms) = (None, None));
     let log = cx.instance().log_file().display();
     log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
     let server = launch::spawn(cx.instance(), &launched.options());
