@@ -96,7 +96,9 @@ fn after_promotion(cx: &Context) {
     let planned = &cx.request.notification;
     let is_switchover = planned.demote.iter().any(|node| !planned.stop.contains(node));
     if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && !is_switchover) {
-        if let Err(failure) = standby_health::restart_at_torn_record(cx, primary, timeline) {
+        let restarted = standby_health::restart_at_torn_record(cx, primary, timeline)
+            .and_then(|_| standby_health::restart_if_confined(cx, primary, timeline));
+        if let Err(failure) = restarted {
             log::warn!("this standby may be slow to follow {primary}: {failure}");
         }
     }

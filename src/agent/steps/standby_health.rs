@@ -11,13 +11,16 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
 use crate::instance::process::marks::{self, Mark};
-use crate::instance::process::{progress, shutdown};
+use crate::instance::process::{processes, progress, shutdown};
 use crate::instance::server::{connect, upstream};
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
+use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::stop::{Budget, budget};
+use crate::policy::rejoin::repair::drops_overrides;
 use crate::policy::standby_health::{Course, Facts, Health, Stall, judge, restarts};
+use crate::policy::sync::target::Wish;
 use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, NodeName, Role, Timeline};
@@ -119,6 +122,29 @@ pub(crate) fn restart_at_torn_record(
     torn_record::supply(cx, lacking);
     startup::launch_standby(cx, Check::Nothing, launching)?;
     Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
+}
+
+/// After a promotion: restarts a standby that was started on its own timeline only, as after a power loss. Its first
+/// monitor comes before the primary has published its timeline, and synchronous commits would wait for the second.
+pub(crate) fn restart_if_confined(cx: &Context, primary: &NodeName, timeline: Timeline) -> Result<(), Failure> {
+    let parameters = &cx.request.parameters;
+    // Without synchronous commits the address, which waits for this, is more urgent.
+    if !Wish::is_on(parameters) {
+        return Ok(());
+    }
+    let Some(overrides @ Override::OnTimeline(_)) = processes::overrides(cx.instance()) else { return Ok(()) };
+    if !drops_overrides(overrides, timeline, None, &parameters.start_opts) {
+        return Ok(());
+    }
+    let session = connect::connect(cx.instance(), cx.deadline().at_most(CALL)).map_err(Failure::of)?;
+    // Once all is replayed, PostgreSQL itself refuses a timeline that has forked off earlier.
+    if !cx.positions().has_no_wal_left(&session) {
+        return Ok(());
+    }
+    check_restart(cx, &session)?;
+    log::info!("the server was started {overrides}; restarting it to follow {primary}");
+    stopping::stop_for_restart(cx)?;
+    startup::become_standby(cx, Check::Nothing)
 }
 
 /// A stalled standby still votes and serves reads, so it is stopped only if it will start again.

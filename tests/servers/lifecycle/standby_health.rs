@@ -9,7 +9,7 @@ use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes};
 use crate::support::processes::{await_titled, signal};
 use crate::support::rejoin::{expect_following, primary_and_standby, promote};
-use crate::support::synchronous::Trio;
+use crate::support::synchronous::{Trio, waiting_commit};
 use crate::support::{at_once, wait_until};
 
 /// Runs a monitor as if replay had stood for so many more seconds.
@@ -79,6 +79,26 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
     signal(sender, Signal::SIGCONT);
     other.await_seen(Seen::Standby);
     expect_following(other, new);
+}
+
+/// As after a power loss of all nodes. No monitor runs here, since the next one would be ten seconds away.
+#[test]
+fn commits_do_not_wait_for_the_monitor_of_a_standby_that_is_confined_to_its_timeline() {
+    let trio = Trio::in_sync();
+    trio.srv1.await_streaming("srv2");
+    trio.srv1.await_streaming("srv3");
+    trio.lose(&[&trio.srv1]);
+    trio.srv3.crash();
+    trio.srv3.configure("restore_command = 'false'");
+    trio.call(&trio.srv3, "start").run_to_the_end().expect_code(0);
+    assert_ne!(trio.srv3.sql("show recovery_target_timeline"), "latest");
+
+    trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
+    trio.notify(&trio.srv3, ("post", "promote"), "srv2");
+    assert_eq!(trio.srv3.sql("show recovery_target_timeline"), "latest");
+    let commit = waiting_commit(&trio.srv2, 1);
+    trio.cluster.move_address_to(&trio.srv2);
+    assert!(commit.join().unwrap());
 }
 
 #[test]
