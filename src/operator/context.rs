@@ -6,7 +6,7 @@ use super::error::{Error, Exit};
 use super::ignoring;
 use super::options::Options;
 use super::output::Output;
-use super::patience::look;
+use super::patience::{gather_facts, look};
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::findings::facts::Facts;
@@ -16,7 +16,6 @@ use crate::policy::findings::views::{Findings, Found};
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned};
-use crate::policy::overview::silence_kind::SilenceKind;
 use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
 use crate::survey::{findings, overview};
 use crate::sys::{Deadline, concurrently};
@@ -117,19 +116,12 @@ impl Context {
 
     /// The facts that `status` has.
     pub(super) fn facts(&self, deadline: Deadline) -> Result<Facts, Error> {
-        look(deadline, |limit| findings::for_status(&self.snapshot, &self.definition, self.program(), limit))
+        gather_facts(deadline, |limit| findings::for_status(&self.snapshot, &self.definition, self.program(), limit))
     }
 
     /// The facts for a command that makes another node the primary.
     pub(super) fn facts_for_move(&self, deadline: Deadline) -> Result<Facts, Error> {
-        let gather = |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit);
-        let (time, facts) = (deadline.remaining(), look(deadline, gather)?);
-        // In a storm of logins a healthy server needs longer, and its silence would be a refusal.
-        let mut silences = facts.overview.servers.iter().filter_map(|(_, answer)| answer.as_ref().err());
-        if self.options.timeout.is_none() && silences.any(|silence| silence.kind() == SilenceKind::Timeout) {
-            return look(Deadline::after(2 * time), gather);
-        }
-        Ok(facts)
+        gather_facts(deadline, |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit))
     }
 
     /// What follows from an overview and the CIB, without asking anybody.

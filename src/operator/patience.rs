@@ -7,11 +7,15 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::error::{Error, Exit};
-use crate::cluster::allow_calls_of;
+use crate::cluster::{ClusterError, allow_calls_of};
+use crate::policy::findings::facts::Facts;
 use crate::sys::{Deadline, interruptions};
 
 /// The greatest factor, which makes 40 s of the usual five.
 const SLOWEST: u32 = 8;
+
+/// The factor for asking the servers a second time.
+const FOR_BUSY_NODES: u32 = 4;
 
 /// 0 while no look is repeated.
 static FACTOR: AtomicU32 = AtomicU32::new(0);
@@ -46,13 +50,26 @@ pub(super) fn look<T, E: Into<Error>>(first: Deadline, take: impl Fn(Deadline) -
     }
 }
 
+/// Like [`look`], but it also asks again if a node may only have been too busy to answer, since that would be a refusal.
+pub(super) fn gather_facts(
+    first: Deadline,
+    gather: impl Fn(Deadline) -> Result<Facts, ClusterError>,
+) -> Result<Facts, Error> {
+    let (time, facts) = (first.remaining(), look(first, &gather)?);
+    let may_repeat = FACTOR.load(Ordering::Relaxed) > 0 && interruptions() == 0;
+    if may_repeat && !facts.busy_nodes().is_empty() {
+        // Only once, because a server that hangs uses all the time up.
+        return look(Deadline::after(FOR_BUSY_NODES * time), gather);
+    }
+    Ok(facts)
+}
+
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
     use std::time::Duration;
 
     use super::*;
-    use crate::cluster::ClusterError;
     use crate::sys::Program;
 
     #[test]

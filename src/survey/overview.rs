@@ -213,7 +213,8 @@ pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Sil
 
 pub(super) fn route(instance: &Instance, host: Option<&str>, limit: Deadline) -> Result<Route, Silence> {
     if let Some(host) = host {
-        return Ok(Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, host, limit));
+        let unread = |why| Silence::NotAsked(if limit.has_passed() { SLOW_FILES.to_owned() } else { why });
+        return Ok(Route::upstream(instance, limit).map_err(unread)?.to(instance, host, limit));
     }
     Route::local(instance).ok_or_else(|| match pidfile::unreadable(instance) {
         Some(why) => Silence::NotAsked(why),

@@ -14,6 +14,7 @@ use crate::instance::wal::commits;
 use crate::operator::context::{Context, judge_all, named};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::output::Tone;
+use crate::operator::patience::look;
 use crate::operator::{accept_loss, course};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::access::unreached_primary;
@@ -36,8 +37,9 @@ pub(super) struct Plan {
 impl Plan {
     /// `None` unless the primary is out of reach. Streams that outlast a firewall's rule allow an ordinary switchover.
     pub(super) fn make(context: &Context, to: Option<&str>) -> Result<Option<Self>, Error> {
-        let is_reported = || reports::read_reachability(&context.cluster, context.options.deadline(3));
-        if context.options.cib.is_some() || is_reported().unwrap_or_default().0.is_empty() {
+        let reported =
+            || look(context.options.deadline(3), |limit| reports::read_reachability(&context.cluster, limit));
+        if context.options.cib.is_some() || reported().unwrap_or_default().0.is_empty() {
             return Ok(None);
         }
         let facts = context.facts_for_move(context.options.deadline(6))?;

@@ -189,7 +189,13 @@ pub(crate) fn slow_answers(lab: &Lab) -> Verdict {
     lab.wait_until_all_is_well(here)?;
     says(lab, here, &format!("{SLOWLY} status --timeout 8"), 1, &["not known to take writes", "may just be busy"])?;
     says(lab, here, &format!("{SLOWLY} doctor --timeout 16"), 112, &["0 errors", "ran out of time"])?;
-    says(lab, here, &format!("{SLOWLY} status --timeout 30s"), 0, &["takes writes"])
+    says(lab, here, &format!("{SLOWLY} status --timeout 30s"), 0, &["takes writes"])?;
+    // For some seconds this node is too busy even to read the credentials for its questions.
+    const BUSY: &str = r#"server=$(crm_resource -r pgsql -g bindir)/postgres; cp "$server" "$server.real"
+        printf '#!/bin/sh\n[ $(date +%%s) -gt %s ] || sleep 7 >&- 2>&-; exec "$0.real" "$@"\n' \
+            $(($(date +%s) + 4)) >"$server.slow"; chmod +x "$server.slow"
+        unshare -m sh -c 'mount --bind "$0.slow" "$0" && pgbaton "$@"' "$server""#;
+    says(lab, here, &format!("{BUSY} switchover --to {here} --dry-run"), 0, &["streams; behind:"])
 }
 
 /// The last primary returns between the decision and the promotion.
