@@ -177,7 +177,7 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
         Order::Cut { node } => say(&format!("cut {node}"))?,
         Order::Heal { node } => say(&format!("heal {node}"))?,
         Order::Freeze { node } => switch::group(&node)?.freeze()?,
-        Order::Thaw { node } => switch::group(&node)?.thaw()?,
+        Order::Thaw { node } => say(&format!("thaw {node}"))?,
         Order::CrmMon => print!("{}", crm_mon()?),
         Order::Client { seconds } => client(Duration::from_secs(seconds))?,
         Order::Demo(wish) => {

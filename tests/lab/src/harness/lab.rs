@@ -258,7 +258,7 @@ impl Lab {
     }
 
     pub(crate) fn thaw(&self, node: &str) -> Result<()> {
-        switch::group(node)?.thaw()
+        switch::order(&format!("thaw {node}")).map(drop)
     }
 
     /// The node's time of day is off by so many seconds from now on, until it is set right with 0.

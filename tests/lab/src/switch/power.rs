@@ -157,6 +157,12 @@ impl Board {
         Ok("off".to_owned())
     }
 
+    /// Not during a power cut, which has frozen the node too: it would run on for a moment without its disks.
+    pub(super) fn thaw(&self, name: &str) -> Result<String> {
+        let _outlet = self.outlet(name)?;
+        group(name)?.thaw().map(|()| "thawed".to_owned())
+    }
+
     pub(super) fn cut(&self, name: &str) -> Result<String> {
         net::cut(&self.port(name)?).map(|()| "cut".to_owned())
     }

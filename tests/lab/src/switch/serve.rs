@@ -80,6 +80,7 @@ fn obey(board: &Arc<Board>, line: &str) -> Result<String> {
         ["on", node] => board.on(node, true),
         ["on-without-services", node] => board.on(node, false),
         ["off", node] => board.off(node),
+        ["thaw", node] => board.thaw(node),
         ["cut", node] => board.cut(node),
         ["heal", node] => board.heal(node),
         ["leak", node, word] => board.leak(node, word),
