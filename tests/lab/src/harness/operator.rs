@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Lab;
 use crate::error::{Result, unexpected};
 use crate::run::Output;
-use crate::wait;
+use crate::wait::{self, Seen};
 
 /// Longer than any command waits by default in the lab.
 const LIMIT: Duration = Duration::from_secs(240);
@@ -44,8 +44,8 @@ impl Lab {
 
     /// Waits until `status` finds nothing that needs attention.
     pub(crate) fn wait_until_all_is_well(&self, node: &str) -> Result<()> {
-        wait::until_true("a status without issues", LIMIT / 4, || {
-            self.expect(node, "pgbaton status", &[0]).map(|_| true)
+        wait::until_settled("a status without issues", LIMIT / 4, || {
+            self.expect(node, "pgbaton status", &[0]).map(|_| Seen::Yes(()))
         })
     }
 
