@@ -81,8 +81,9 @@ impl Disk {
     }
 
     fn mount(&self, disks: Disks) -> Result<()> {
-        // A sparse file reads as zeros already.
-        let options = if disks == Disks::Ext4 { "loop,noinit_itable" } else { "loop" };
+        // A sparse file reads as zeros already. What has reached it survives a cut, so a node's flush need not go on to
+        // the machine's own disk.
+        let options = if disks == Disks::Ext4 { "loop,noinit_itable,nobarrier" } else { "loop" };
         run::check(Command::new("mount").args(["-o", options]).args([&self.image, &self.mount_point]), LIMIT).map(drop)
     }
 
