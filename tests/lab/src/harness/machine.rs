@@ -24,7 +24,8 @@ pub(crate) struct Machine {
 impl Machine {
     pub(super) fn start(program: &[&str]) -> Result<Self> {
         let mut command = Command::new(paths::SELF);
-        command.args(["sandbox", "--"]).args(program);
+        // Like a node, it needs a session of its own, or it shares its part of the cores with all of its clients.
+        command.args(["sandbox", "--", "setsid", "--wait"]).args(program);
         command.current_dir(paths::repository().join("packaging/examples")).stdin(Stdio::null());
         let sandbox = command.spawn().doing(|| format!("start {program:?}"))?;
         let sequence = Ticket::draw().sequence;
