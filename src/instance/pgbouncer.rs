@@ -77,8 +77,16 @@ pub(crate) struct Console {
 #[derive(Debug)]
 pub(crate) struct Resuming(Running);
 
+/// What has become of its `RESUME` so far.
+#[derive(Debug)]
+pub(crate) enum Reply {
+    Resumed,
+    Failed,
+    Pending(Resuming),
+}
+
 impl Console {
-    /// Does not wait for the login. [`Resuming::has_succeeded`] tells of its failure.
+    /// Does not wait for the login. [`Resuming::reply`] tells of its failure.
     pub(crate) fn open(instance: &Instance, endpoint: &Endpoint) -> Option<Self> {
         let (psql, input) = psql_for(instance, &instance.owner().ok()?, endpoint).spawn_with_input().ok()?;
         Some(Console { psql, input })
@@ -96,12 +104,25 @@ impl Console {
 }
 
 impl Resuming {
-    /// PgBouncer or a firewall may have ended the session meanwhile, so anything unexpected is a failure.
-    pub(crate) fn has_succeeded(self, deadline: Deadline) -> bool {
-        let Ok(output) = self.0.wait(deadline) else { return false };
-        let is_harmless = |line: &str| NOTHING_TO_RESUME.iter().any(|words| line.contains(words));
-        output.status.success() && output.stderr.lines().all(is_harmless)
+    /// The session stays open if it has no answer at the deadline.
+    pub(crate) fn reply(self, deadline: Deadline) -> Reply {
+        match self.0.wait_or_keep(deadline) {
+            Ok(Ok(output)) if has_resumed(&output) => Reply::Resumed,
+            Ok(_) => Reply::Failed,
+            Err(psql) => Reply::Pending(Resuming(psql)),
+        }
     }
+
+    /// Ends the session at the deadline.
+    pub(crate) fn has_succeeded(self, deadline: Deadline) -> bool {
+        self.0.wait(deadline).is_ok_and(|output| has_resumed(&output))
+    }
+}
+
+/// PgBouncer or a firewall may have ended the session meanwhile, so anything unexpected is a failure.
+fn has_resumed(output: &Output) -> bool {
+    let is_harmless = |line: &str| NOTHING_TO_RESUME.iter().any(|words| line.contains(words));
+    output.status.success() && output.stderr.lines().all(is_harmless)
 }
 
 /// The name that the one worker on a node holds while it watches this pause. It is free again when that process ends.

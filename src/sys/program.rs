@@ -290,6 +290,11 @@ impl Running {
         }
     }
 
+    /// Like [`Running::wait`], but a program that has not ended at the deadline goes on, and is given back.
+    pub(crate) fn wait_or_keep(self, deadline: Deadline) -> Result<io::Result<Output>, Self> {
+        self.end.poll_until(deadline).ok_or(self)
+    }
+
     /// Waits for the end of the program and returns its standard output.
     ///
     /// # Errors

@@ -27,10 +27,15 @@ impl<T: Send + 'static> Background<T> {
         self.0.as_ref().ok()?.try_recv().ok()
     }
 
+    /// Like [`Self::wait`], but a result that comes later can still be had.
+    pub(crate) fn poll_until(&self, deadline: Deadline) -> Option<T> {
+        self.0.as_ref().ok()?.recv_timeout(deadline.remaining()).ok()
+    }
+
     /// The result, if there is one at the deadline.
     #[must_use]
     pub fn wait(self, deadline: Deadline) -> Option<T> {
-        self.0.ok()?.recv_timeout(deadline.remaining()).ok()
+        self.poll_until(deadline)
     }
 }
 

@@ -29,7 +29,7 @@ const ANNOUNCING: Duration = Duration::from_millis(200);
 const LOGGING_IN: Duration = Duration::from_secs(2);
 
 /// Longer than a probe, `RESUME` and the removal of the record can take.
-const ENDING: Duration = Duration::from_secs(30);
+const ENDING: Duration = Duration::from_secs(45);
 
 /// Clients that wait. A thread lets them go on as soon as another server commits at the address.
 ///

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::cluster::{self, Cluster};
 use crate::instance::Instance;
 use crate::instance::address::Probe;
-use crate::instance::pgbouncer::{self, Console};
+use crate::instance::pgbouncer::{self, Console, Reply, Resuming};
 use crate::operator::context::Context;
 use crate::parameters::Endpoint;
 use crate::policy::pgbouncer::{Handshake, Pause, Target};
@@ -21,6 +21,10 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
 /// How long a session that was opened before the pause gets to answer, before a new one is tried.
 const OPEN_CONSOLE: Duration = Duration::from_secs(1);
+
+/// How much longer that session gets if the new one fails. Under a storm of logins PgBouncer answers late, and a new
+/// session has to queue behind them.
+const BUSY_CONSOLE: Duration = Duration::from_secs(15);
 
 /// How long a worker tries to reach a PgBouncer. The next monitor starts another, with the parameters of that time.
 const TRYING: Duration = Duration::from_secs(120);
@@ -90,14 +94,23 @@ impl Resumer {
     /// Returns when the last was resumed. Only those that fail stay on record, so that a later attempt cannot end an
     /// administrator's pause of the others.
     pub(super) fn resume(&mut self) -> Result<Instant, String> {
-        self.resume_by_open_consoles();
+        let pending = self.resume_by_open_consoles();
         let targets = std::mem::take(&mut self.pause.targets);
         let (instance, login_retries) = (&self.instance, &self.login_retries);
         let answers = each_concurrently(&targets, |target| {
             pgbouncer::resume(instance, target, login_retry_of(login_retries, target), Deadline::after(ANSWER))
         });
+        let mut failed: Vec<_> =
+            targets.into_iter().zip(answers).filter_map(|(it, answer)| Some((it, answer.err()?))).collect();
+        let patience = Deadline::after(BUSY_CONSOLE);
+        for (endpoint, resuming) in pending {
+            let is_needed = failed.iter().any(|(target, _)| target.endpoint == endpoint);
+            if resuming.has_succeeded(if is_needed { patience } else { Deadline::after(Duration::ZERO) }) {
+                failed.retain(|(target, _)| target.endpoint != endpoint);
+            }
+        }
         let mut outcome = Ok(Instant::now());
-        for (target, error) in targets.into_iter().zip(answers).filter_map(|(it, answer)| Some((it, answer.err()?))) {
+        for (target, error) in failed {
             outcome =
                 Err(format!("PgBouncer {target} may still be paused: {error}; the nodes keep trying to resume it"));
             self.pause.targets.push(target);
@@ -110,8 +123,9 @@ impl Resumer {
         outcome
     }
 
-    /// Takes those that it has resumed out of the pause. All are told before any answer is awaited.
-    fn resume_by_open_consoles(&mut self) {
+    /// Takes those that it has resumed out of the pause, and returns the sessions that have yet to answer. All are
+    /// told before any answer is awaited.
+    fn resume_by_open_consoles(&mut self) -> Vec<(Endpoint, Resuming)> {
         let mut told = Vec::new();
         for (endpoint, console) in std::mem::take(&mut self.consoles) {
             let Some(target) = self.pause.targets.iter().find(|target| target.endpoint == endpoint) else { continue };
@@ -119,12 +133,15 @@ impl Resumer {
                 told.push((endpoint, resuming));
             }
         }
-        let deadline = Deadline::after(OPEN_CONSOLE);
+        let (deadline, mut pending) = (Deadline::after(OPEN_CONSOLE), Vec::new());
         for (endpoint, resuming) in told {
-            if resuming.has_succeeded(deadline) {
-                self.pause.targets.retain(|target| target.endpoint != endpoint);
+            match resuming.reply(deadline) {
+                Reply::Resumed => self.pause.targets.retain(|target| target.endpoint != endpoint),
+                Reply::Failed => {}
+                Reply::Pending(resuming) => pending.push((endpoint, resuming)),
             }
         }
+        pending
     }
 
     /// After a failure a worker finds the record, and tries again.

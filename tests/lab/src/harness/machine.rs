@@ -10,7 +10,7 @@ use nix::sched::{CloneFlags, setns};
 use super::client::Ticket;
 use crate::error::{Doing, Result, unexpected};
 use crate::plan::machine_address;
-use crate::{net, paths, switch, wait};
+use crate::{net, paths, run, switch, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -35,6 +35,13 @@ impl Machine {
         switch::order(&format!("plug client{} {}", sequence % 1000, machine.sandbox.id()))?;
         machine.in_its_network(|| net::address_eth0(&machine.address))?;
         Ok(machine)
+    }
+
+    /// Signals the processes of that name on this machine.
+    pub(super) fn signal(&self, program: &str, signal: &str) -> Result<()> {
+        let mut pkill = Command::new("pkill");
+        pkill.args(["--signal", signal, "--ns", &self.sandbox.id().to_string(), "--nslist", "net", "--exact", program]);
+        run::check(&mut pkill, LIMIT).map(drop)
     }
 
     fn network(&self) -> String {

@@ -69,6 +69,10 @@ impl Pgbouncer<'_> {
         &self.machine.address
     }
 
+    pub(crate) fn signal(&self, signal: &str) -> Result<()> {
+        self.machine.signal("pgbouncer", signal)
+    }
+
     /// Runs a line whose programs connect to it.
     pub(crate) fn client(&self, line: &str) -> Result<String> {
         let (host, programs) = (self.address(), self.lab.plan.bindir().display().to_string());

@@ -399,6 +399,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("pgbouncer_switchovers_round", operator::pgbouncer::switchovers::<3>),
     scenario("pgbouncer_switchovers_round_with_sync", operator::pgbouncer::switchovers_with_sync::<3>),
     scenario("pgbouncer_arrivals", operator::pgbouncer::arrivals),
+    scenario("pgbouncer_answers_late", operator::pgbouncer::answers_late),
     scenario("pgbouncer_refusals", operator::pgbouncer::refusals),
     scenario("pgbouncer_command_killed", operator::pgbouncer::command_killed),
     scenario("pgbouncer_failover", operator::pgbouncer::failover),

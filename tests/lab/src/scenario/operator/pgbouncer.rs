@@ -64,6 +64,25 @@ pub(crate) fn arrivals(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
+/// PgBouncer answers the `RESUME` only after the command's second session has given up, as under a storm of logins.
+pub(crate) fn answers_late(lab: &Lab) -> Verdict {
+    let [_, new, here] = lab.cast()?;
+    let [pooler] = &lab.pgbouncers(&here, [""])?;
+    let line = format!(
+        "rm -f /run/told; (pgbaton switchover --to {new} --yes; echo exit=$?.) >/run/told 2>&1 & echo $! >/run/command
+        until grep -qs -e 'paused ' -e exit= /run/told; do sleep 0.02; done"
+    );
+    lab.expect(&here, &line, &[0])?;
+    pooler.signal("STOP")?;
+    lab.wait_until("the address on the new primary", LIMIT, |state| state.address.as_ref() == Some(&new))?;
+    lab.watch("the new primary", Duration::from_secs(9), |state| state.promoted.contains(&new))?;
+    pooler.signal("CONT")?;
+    let told = lab.expect(&here, "tail --pid $(cat /run/command) -f /dev/null; cat /run/told >&2", &[0])?;
+    assert_says(&told, &["resumed PgBouncer", "exit=0."])?;
+    pooler.client(WRITE)?;
+    wait_until_resumed(lab, pooler)
+}
+
 pub(crate) fn restart(lab: &Lab) -> Verdict {
     let [primary, _, here] = lab.cast()?;
     let poolers = lab.pgbouncers(&here, [""])?;
