@@ -57,6 +57,8 @@ pub(crate) fn with_a_standby_in_maintenance(lab: &Lab) -> Verdict {
     let [primary, here, unwatched] = lab.cast()?;
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     lab.change(&["pcs", "node", "maintenance", &unwatched])?;
+    // Only the next transition asks for the missing vote, even after the end of the maintenance.
+    lab.expect_failure("promote", &here);
     let (status, outcome) = (lab.expect(&here, "pgbaton status --nagios", &[2]), compare(lab, &primary));
     lab.change(&["pcs", "node", "unmaintenance", &unwatched])?;
     assert_says(&(status? + &outcome?), &["no standby takes over", "NO PRIMARY"])?;
