@@ -93,8 +93,7 @@ fn after_promotion(cx: &Context) {
         "verdict on whether the election is over: {is_decided}, from the timeline {reserved:?} after {before:?}"
     );
     // A primary that is demoted and stays has sent whole records.
-    let planned = &cx.request.notification;
-    let is_switchover = planned.demote.iter().any(|node| !planned.stop.contains(node));
+    let is_switchover = cx.request.notification.is_switchover();
     if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && !is_switchover) {
         let restarted = standby_health::restart_at_torn_record(cx, primary, timeline)
             .and_then(|_| standby_health::restart_if_confined(cx, primary, timeline));

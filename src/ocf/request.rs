@@ -216,6 +216,11 @@ impl Notification {
         let staying = running.filter(|node| !self.stop.contains(node));
         staying.chain(&self.start).cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
+
+    /// Whether a primary is demoted and keeps running. The recovery of a failed one demotes it too, but then stops it.
+    pub(crate) fn is_switchover(&self) -> bool {
+        self.demote.iter().any(|node| !self.stop.contains(node))
+    }
 }
 
 fn moment(environment: &Environment) -> Option<Moment> {

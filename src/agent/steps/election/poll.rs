@@ -81,7 +81,7 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
     }
     let round = Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
     // No position on record is ahead of the primary that hands over; `promote` checks anyway.
-    if durable.is_none() {
+    if durable.is_none() && cx.request.notification.is_switchover() {
         if let verdict @ Verdict::Promote(_) = judge_and_note_voters(cx, round)? {
             return carry_out(cx, &verdict, candidate, &scores);
         }
