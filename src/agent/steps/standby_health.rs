@@ -4,18 +4,20 @@ use std::time::Duration;
 
 use super::change::restart;
 use super::report::CALL;
+use super::server::overrides::QUESTIONS;
 use super::server::relaunch::Launching;
 use super::server::takeover::Check;
-use super::server::{startup, stopping, torn_record};
+use super::server::{primary_history, startup, stopping, torn_record};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::instance::files::volume;
+use crate::instance::files::{control, volume};
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::process::{processes, progress, shutdown};
 use crate::instance::server::{connect, upstream};
-use crate::instance::{Following, Session};
+use crate::instance::{Following, Session, position};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
+use crate::policy::lag::NEGLIGIBLE;
 use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::stop::{Budget, budget};
 use crate::policy::rejoin::repair::drops_overrides;
@@ -115,10 +117,7 @@ pub(crate) fn restart_at_torn_record(
     check_restart(cx, &session)?;
     log::info!("this standby waits for the rest of a record that {primary} does not have; restarting it");
     let launching = Launching::on_course(cx);
-    // After a promotion the address waits for this, so a long restartpoint is cut short.
-    let time = BRIEF_STOP.min(cx.deadline().remaining() / 2);
-    let kill = cx.deadline().remaining() / 2;
-    shutdown::stop(cx.instance(), Budget { kill, ..budget(time) }, &[], &|| false).map_err(Failure::of)?;
+    stop_briefly(cx)?;
     torn_record::supply(cx, lacking);
     startup::launch_standby(cx, Check::Nothing, launching)?;
     Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
@@ -132,19 +131,36 @@ pub(crate) fn restart_if_confined(cx: &Context, primary: &NodeName, timeline: Ti
     if !Wish::is_on(parameters) {
         return Ok(());
     }
-    let Some(overrides @ Override::OnTimeline(_)) = processes::overrides(cx.instance()) else { return Ok(()) };
+    let Some(overrides @ Override::OnTimeline(own)) = processes::overrides(cx.instance()) else { return Ok(()) };
     if !drops_overrides(overrides, timeline, None, &parameters.start_opts) {
         return Ok(());
     }
     let session = connect::connect(cx.instance(), cx.deadline().at_most(CALL)).map_err(Failure::of)?;
-    // Once all is replayed, PostgreSQL itself refuses a timeline that has forked off earlier.
-    if !cx.positions().has_no_wal_left(&session) {
+    let deadline = cx.deadline().at_most(QUESTIONS);
+    let vote = position::vote(cx.instance(), &session, deadline).map_err(Failure::of)?;
+    // It would not connect before the end of its replay, which the restart may set back.
+    if vote.reach().is_none_or(|reach| reach.to_replay > NEGLIGIBLE) {
         return Ok(());
     }
+    let system = control::read(cx.instance(), deadline).map_err(Failure::of)?.system;
+    let theirs = primary_history::fetch(cx, (primary, timeline), (system, own), deadline)?;
     check_restart(cx, &session)?;
     log::info!("the server was started {overrides}; restarting it to follow {primary}");
-    stopping::stop_for_restart(cx)?;
-    startup::become_standby(cx, Check::Nothing)
+    stop_briefly(cx)?;
+    // Until the stop, its archive could deliver more of the old timeline.
+    let launching = match cx.comparison().of_stopped(&theirs.record).known() {
+        Some(None) => Launching::on_course(cx),
+        Some(Some(_)) | None => Launching::confined_to(own),
+    };
+    startup::launch_standby(cx, Check::Nothing, launching)
+}
+
+/// After a promotion the address waits for this, so a long restartpoint is cut short.
+fn stop_briefly(cx: &Context) -> Result<(), Failure> {
+    let time = BRIEF_STOP.min(cx.deadline().remaining() / 2);
+    let kill = cx.deadline().remaining() / 2;
+    shutdown::stop(cx.instance(), Budget { kill, ..budget(time) }, &[], &|| false).map_err(Failure::of)?;
+    Ok(())
 }
 
 /// A stalled standby still votes and serves reads, so it is stopped only if it will start again.

@@ -81,24 +81,75 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
     expect_following(other, new);
 }
 
-/// As after a power loss of all nodes. No monitor runs here, since the next one would be ten seconds away.
-#[test]
-fn commits_do_not_wait_for_the_monitor_of_a_standby_that_is_confined_to_its_timeline() {
+/// As after a power loss of all nodes, srv3 starts with these settings and on its own timeline only.
+fn confine_srv3(trio: &Trio, settings: &str) {
+    trio.lose(&[&trio.srv1]);
+    trio.srv3.crash();
+    trio.srv3.configure(settings);
+    trio.call(&trio.srv3, "start").run_to_the_end().expect_code(0);
+    assert_ne!(trio.srv3.sql("show recovery_target_timeline"), "latest");
+    trio.cluster.attributes.set_address("srv2", trio.srv2.sockets.to_str().unwrap());
+}
+
+/// No monitor runs here, since the next one would be ten seconds away.
+fn expect_commit_despite_confinement(settings: &str, before_notification: impl Fn(&Node)) {
     let trio = Trio::in_sync();
     trio.srv1.await_streaming("srv2");
     trio.srv1.await_streaming("srv3");
-    trio.lose(&[&trio.srv1]);
-    trio.srv3.crash();
-    trio.srv3.configure("restore_command = 'false'");
-    trio.call(&trio.srv3, "start").run_to_the_end().expect_code(0);
-    assert_ne!(trio.srv3.sql("show recovery_target_timeline"), "latest");
+    confine_srv3(&trio, settings);
 
     trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
-    trio.notify(&trio.srv3, ("post", "promote"), "srv2");
-    assert_eq!(trio.srv3.sql("show recovery_target_timeline"), "latest");
+    before_notification(&trio.srv3);
+    let answer = trio.notify(&trio.srv3, ("post", "promote"), "srv2");
+    assert_eq!(trio.srv3.sql("show recovery_target_timeline"), "latest", "{answer:#?}");
+    assert_ne!(trio.srv3.sql("show restore_command"), "");
     let commit = waiting_commit(&trio.srv2, 1);
     trio.cluster.move_address_to(&trio.srv2);
     assert!(commit.join().unwrap());
+}
+
+#[test]
+fn commits_do_not_wait_for_the_monitor_of_a_standby_that_is_confined_to_its_timeline() {
+    expect_commit_despite_confinement("restore_command = 'false'", |_| ());
+}
+
+#[test]
+fn a_confined_standby_that_archives_follows_at_once_too() {
+    expect_commit_despite_confinement("restore_command = 'false'\narchive_mode = always", |_| ());
+}
+
+#[test]
+fn a_confined_standby_that_is_asking_its_archive_follows_at_once_too() {
+    expect_commit_despite_confinement("restore_command = 'rm slow 2>/dev/null && sleep 20; false'", |standby| {
+        standby.write("slow", "");
+        wait_until("the slow call", || !standby.data.join("slow").exists());
+    });
+}
+
+/// With a newer timeline as its target it could lose the WAL that has to be kept aside.
+#[test]
+fn a_confined_standby_with_wal_beyond_the_fork_stays_confined() {
+    let trio = Trio::in_sync();
+    trio.srv1.await_streaming("srv2");
+    trio.srv1.await_streaming("srv3");
+    trio.cluster.take_address_away();
+    for name in ["srv3", "srv2"] {
+        let sender = format!("from pg_stat_replication where application_name = '{name}'");
+        trio.srv1.sql(&format!("select pg_terminate_backend(pid) {sender}"));
+        wait_until("its end", || trio.srv1.sql(&format!("select count(*) {sender}")) == "0");
+    }
+    trio.srv1.sql("set synchronous_commit = local; insert into rows values (1)");
+    confine_srv3(&trio, "restore_command = 'cp archive/%f %p'");
+    trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
+    // The lost primary's last segment reaches the archive only now.
+    std::os::unix::fs::symlink(trio.srv1.data.join("pg_wal"), trio.srv3.data.join("archive")).unwrap();
+    wait_until("the row", || trio.srv3.sql("select count(*) from rows") == "1");
+    std::fs::remove_file(trio.srv3.data.join("archive")).unwrap();
+
+    let answer = trio.notify(&trio.srv3, ("post", "promote"), "srv2");
+    assert_eq!(answer.logged("restarting it to follow srv2"), 1, "{answer:#?}");
+    assert_ne!(trio.srv3.sql("show recovery_target_timeline"), "latest");
+    assert_eq!(trio.srv3.sql("select count(*) from rows"), "1");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Starting and stopping the local server.
 
 pub(crate) mod overrides;
+pub(crate) mod primary_history;
 pub(crate) mod recovery;
 pub(crate) mod relaunch;
 pub(crate) mod rollback;

@@ -54,6 +54,12 @@ impl Launching {
         Launching { is_compared: true, without_archive: overrides::runs_without_archive(cx), ..Launching::default() }
     }
 
+    /// For the restart of one whose WAL may go beyond the primary's fork. It stays as it is until a monitor repairs it.
+    pub(crate) fn confined_to(timeline: Timeline) -> Launching {
+        let overrides = Some(Override::WithoutArchive(Some(timeline)));
+        Launching { is_compared: true, overrides, ..Launching::default() }
+    }
+
     /// Whether this promotion, or the one before it, has given up the archive.
     pub(crate) fn has_left_archive(&self) -> bool {
         self.without_archive

@@ -3,15 +3,13 @@
 
 use std::time::Duration;
 
+use super::primary_history;
 use crate::agent::context::Context;
-use crate::cluster::members;
 use crate::instance::files::control;
-use crate::instance::peer::{Answer, PHYSICAL, Route};
 use crate::instance::wal::{timelines, torn_record};
-use crate::policy::follow::address;
 use crate::policy::standby_health::timeline_after;
 use crate::sys::Deadline;
-use crate::types::{Failure, History, NodeName, Position, Timeline};
+use crate::types::{Failure, NodeName, Position, Timeline};
 
 /// The time limit for reading the WAL and asking the primary. After a promotion, the address waits meanwhile.
 const LOOK: Duration = Duration::from_secs(10);
@@ -47,39 +45,13 @@ fn try_to_find(
     }
     let torn = torn_record::find(cx.instance(), &control, deadline).map_err(Failure::of)?;
     let Some(fork) = torn.filter(|torn| torn.timeline < timeline) else { return Ok(None) };
-    // The server looks for each number in turn (`findNewestTimeLine` in timeline.c).
-    let later: Vec<_> = (fork.timeline.0 + 1..=timeline.0).map(Timeline).collect();
-    let mut statements: Vec<_> = later.iter().map(|it| format!("TIMELINE_HISTORY {it}")).collect();
-    statements.push("IDENTIFY_SYSTEM".to_owned());
-    let answer = ask(cx, primary, &statements, deadline)?;
-    let texts = answer.all("content");
-    let is_that_primary = answer.get("systemid") == Some(control.system) && answer.get("timeline") == Some(timeline);
-    let Some(last) = texts.last().filter(|_| is_that_primary && texts.len() == later.len()) else {
-        return Err(Failure::generic(format!("its server does not send the history of timeline {timeline}")));
-    };
-    let theirs = History::of_file(timeline, last).map_err(Failure::of)?;
+    let theirs = primary_history::fetch(cx, (primary, timeline), (control.system, fork.timeline), deadline)?;
     let ours = timelines::lineage_of(cx.instance(), fork.timeline).map_err(Failure::of)?;
-    let Some(next) = timeline_after(&ours, fork.end, &theirs) else { return Ok(None) };
+    let Some(next) = timeline_after(&ours, fork.end, &theirs.record.history) else { return Ok(None) };
     if torn_record::has_first_segment(cx.instance(), (fork, next), control.segment_size) {
         return Ok(None);
     }
-    let histories = later.into_iter().zip(texts.into_iter().map(str::to_owned)).collect();
-    Ok(Some(Lacking { fork, next, histories, segment_size: control.segment_size }))
-}
-
-/// By the node's own address first, since the virtual one starts only after the notifications of a promotion.
-fn ask(cx: &Context, primary: &NodeName, statements: &[String], deadline: Deadline) -> Result<Answer, Failure> {
-    let instance = cx.instance();
-    let upstream = Route::upstream(instance, deadline).map_err(Failure::generic)?;
-    if cx.standby_site().is_none() {
-        let addresses = members::addresses(cx.cluster(), deadline).map_err(Failure::of)?;
-        let half = deadline.at_most(deadline.remaining() / 2);
-        let direct = upstream.to(instance, address(primary, &addresses.of_nodes), half);
-        if let Ok(answer) = direct.ask(instance, &[PHYSICAL], statements, half) {
-            return Ok(answer);
-        }
-    }
-    upstream.ask(instance, &[PHYSICAL], statements, deadline).map_err(Failure::generic)
+    Ok(Some(Lacking { fork, next, histories: theirs.files, segment_size: control.segment_size }))
 }
 
 /// Writes the files while the server is down. A failure must not keep it from being started.
