@@ -95,6 +95,18 @@ fn without_a_safe_setting_it_withdraws_until_the_file_is_corrected() {
     assert_eq!((setting(&trio.srv2).as_str(), trio.srv2.postmaster()), ("ANY 1 (srv3)", server));
 }
 
+/// Pacemaker demotes a crashed primary before it stops it. No monitor has seen the mistake.
+#[test]
+fn it_withdraws_after_a_crash_of_the_primarys_server_too() {
+    let trio = Trio::in_sync();
+    add_line(&trio.srv2, FILE, TYPO);
+    lose_primary(&trio);
+    let notify = trio.with(Promotion::new(&trio.srv2, &["srv2", "srv3"]).told(trio.srv2.call("notify")));
+    let notify = notify.meta("notify_demote_uname", "srv1").meta("notify_stop_uname", "srv1");
+    let answer = notify.meta("notify_type", "pre").meta("notify_operation", "promote").run().expect_code(0);
+    assert!(trio.cluster.attributes.scores().contains("srv2=-"), "{answer:#?}");
+}
+
 /// The agent goes by PostgreSQL's words, so each is compared with what a reload really does.
 #[test]
 fn the_report_tells_which_mistakes_block_a_reload() {

@@ -17,7 +17,7 @@ use crate::types::{NodeName, Reach, Vote};
 /// Whether this is such a standby. Clients are waiting, so the files are read only if a monitor has found a mistake,
 /// or before a failover with synchronous commits.
 pub(super) fn ignores_reloads(cx: &Context) -> bool {
-    let may_matter = Wish::is_on(&cx.request.parameters) && cx.request.notification.demote.is_empty();
+    let may_matter = Wish::is_on(&cx.request.parameters) && !cx.request.notification.is_switchover();
     (may_matter || cx.notes.load().next_start.has_mistake)
         && settings::blocks_reloads(cx.instance(), cx.deadline().at_most(ONE_LOOK))
 }
