@@ -92,10 +92,17 @@ impl Console {
         Some(Console { psql, input })
     }
 
-    /// As [`resume`], without waiting for the answer.
-    pub(crate) fn resume(self, target: &Target, usual: Option<Duration>) -> Option<Resuming> {
+    /// As [`resume`], without waiting for the answer. It then sets `min_pool_size`, if one is given.
+    pub(crate) fn resume(
+        self,
+        target: &Target,
+        usual: Option<Duration>,
+        min_pool_size: Option<u32>,
+    ) -> Option<Resuming> {
         let Console { psql, mut input } = self;
-        let script = resume_commands(target, usual).join(";\n") + ";\n";
+        let mut commands = resume_commands(target, usual);
+        commands.extend(min_pool_size.map(min_pool_size_command));
+        let script = commands.join(";\n") + ";\n";
         // A psql that is still logging in reads nothing, and a long list of databases may not fit into the buffer.
         input.set_nonblocking(true).ok()?;
         input.write_all(script.as_bytes()).ok()?;
@@ -149,7 +156,11 @@ pub(crate) fn set_min_pool_size(
     size: u32,
     deadline: Deadline,
 ) -> Result<(), ConsoleError> {
-    order(instance, endpoint, &[format!("SET min_pool_size = '{size}'")], &[], deadline)
+    order(instance, endpoint, &[min_pool_size_command(size)], &[], deadline)
+}
+
+fn min_pool_size_command(size: u32) -> String {
+    format!("SET min_pool_size = '{size}'")
 }
 
 pub(crate) fn repair(

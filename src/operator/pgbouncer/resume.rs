@@ -107,6 +107,7 @@ impl Resumer {
             let is_needed = failed.iter().any(|(target, _)| target.endpoint == endpoint);
             if resuming.has_succeeded(if is_needed { patience } else { Deadline::after(Duration::ZERO) }) {
                 failed.retain(|(target, _)| target.endpoint != endpoint);
+                self.lowered.retain(|(it, _)| *it != endpoint);
             }
         }
         let mut outcome = Ok(Instant::now());
@@ -129,14 +130,18 @@ impl Resumer {
         let mut told = Vec::new();
         for (endpoint, console) in std::mem::take(&mut self.consoles) {
             let Some(target) = self.pause.targets.iter().find(|target| target.endpoint == endpoint) else { continue };
-            if let Some(resuming) = console.resume(target, login_retry_of(&self.login_retries, target)) {
+            let min_pool_size = self.lowered.iter().find(|(it, _)| *it == endpoint).map(|(_, size)| *size);
+            if let Some(resuming) = console.resume(target, login_retry_of(&self.login_retries, target), min_pool_size) {
                 told.push((endpoint, resuming));
             }
         }
         let (deadline, mut pending) = (Deadline::after(OPEN_CONSOLE), Vec::new());
         for (endpoint, resuming) in told {
             match resuming.reply(deadline) {
-                Reply::Resumed => self.pause.targets.retain(|target| target.endpoint != endpoint),
+                Reply::Resumed => {
+                    self.pause.targets.retain(|target| target.endpoint != endpoint);
+                    self.lowered.retain(|(it, _)| *it != endpoint);
+                }
                 Reply::Failed => {}
                 Reply::Pending(resuming) => pending.push((endpoint, resuming)),
             }

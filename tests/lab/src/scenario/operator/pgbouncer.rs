@@ -65,9 +65,10 @@ pub(crate) fn arrivals(lab: &Lab) -> Verdict {
 }
 
 /// PgBouncer answers the `RESUME` only after the command's second session has given up, as under a storm of logins.
+/// No later login of the command succeeds either.
 pub(crate) fn answers_late(lab: &Lab) -> Verdict {
     let [_, new, here] = lab.cast()?;
-    let [pooler] = &lab.pgbouncers(&here, [""])?;
+    let [pooler] = &lab.pgbouncers(&here, ["min_pool_size = 5"])?;
     let line = format!(
         "rm -f /run/told; (pgbaton switchover --to {new} --yes; echo exit=$?.) >/run/told 2>&1 & echo $! >/run/command
         until grep -qs -e 'paused ' -e exit= /run/told; do sleep 0.02; done"
@@ -76,9 +77,11 @@ pub(crate) fn answers_late(lab: &Lab) -> Verdict {
     pooler.signal("STOP")?;
     lab.wait_until("the address on the new primary", LIMIT, |state| state.address.as_ref() == Some(&new))?;
     lab.watch("the new primary", Duration::from_secs(9), |state| state.promoted.contains(&new))?;
+    lab.expect(&here, "sed -i /:6432:/d ~postgres/.pgpass", &[0])?;
     pooler.signal("CONT")?;
     let told = lab.expect(&here, "tail --pid $(cat /run/command) -f /dev/null; cat /run/told >&2", &[0])?;
     assert_says(&told, &["resumed PgBouncer", "exit=0."])?;
+    assert_says(&pooler.console("SHOW CONFIG")?, &["min_pool_size|5|"])?;
     pooler.client(WRITE)?;
     wait_until_resumed(lab, pooler)
 }
