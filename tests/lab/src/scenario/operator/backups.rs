@@ -208,6 +208,8 @@ pub(crate) fn restore_called_off(lab: &Lab) -> Verdict {
     lab.power_off(&here)?;
     lab.wait_until("the fencing", LIMIT, |state| state.online.len() == 2 && state.unclean.is_empty())?;
     says(&other, example("--cancel")?, 0, "is the primary")?;
+    // Its data directory is still the restored one, which must not join the cluster.
+    lab.expect_failure("start", &here);
     lab.power_on(&here)?;
     lab.wait_until("the node's return", LIMIT, |state| state.online.len() == 3)?;
     lab.wait_until_idle()?;
