@@ -4,6 +4,9 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, TcpStream};
 use std::time::Duration;
 
+use nix::ifaddrs::getifaddrs;
+use nix::sys::socket::SockaddrStorage;
+
 use super::Instance;
 use super::peer::{Route, SQL};
 use crate::policy::pgbouncer::Handshake;
@@ -22,8 +25,7 @@ const COMMITTING: &str = "select (extract(epoch from pg_postmaster_start_time())
 
 /// Whether this node has the address. A `bind` would not tell under `ip_nonlocal_bind`.
 pub(crate) fn is_local(address: IpAddr) -> bool {
-    let deadline = Deadline::after(ANSWER);
-    is_here(address, deadline) == Some(true) || has_local_route(address, deadline)
+    is_here(address) == Some(true) || has_local_route(address, Deadline::after(ANSWER))
 }
 
 /// An alias address in Google's cloud may be on no interface, and only have such a route. No packet is sent.
@@ -34,9 +36,12 @@ fn has_local_route(address: IpAddr, deadline: Deadline) -> bool {
 
 /// Whether an interface has it, or `None` if that cannot be found out. All of 127.0.0.0/8 is local, though only one
 /// address is listed.
-pub(crate) fn is_here(address: IpAddr, deadline: Deadline) -> Option<bool> {
-    let ip = Program::new("ip").args(["-o", "address", "show", "to", &address.to_string()]);
-    Some(address.is_loopback() || !ip.run(deadline).ok()?.trim().is_empty())
+pub(crate) fn is_here(address: IpAddr) -> Option<bool> {
+    let is_it = |found: SockaddrStorage| match address {
+        IpAddr::V4(wanted) => found.as_sockaddr_in().is_some_and(|it| it.ip() == wanted),
+        IpAddr::V6(wanted) => found.as_sockaddr_in6().is_some_and(|it| it.ip() == wanted),
+    };
+    Some(address.is_loopback() || getifaddrs().ok()?.filter_map(|interface| interface.address).any(is_it))
 }
 
 /// The way to whichever server has an address.

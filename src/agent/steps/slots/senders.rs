@@ -8,7 +8,7 @@ use crate::instance::server::slots::{self, SlotSender};
 use crate::instance::{Session, address};
 use crate::policy::slots::senders::{Death, death};
 use crate::survey::node::ONE_LOOK;
-use crate::sys::{Deadline, Pace};
+use crate::sys::Pace;
 
 /// How long a terminated sender may take to exit.
 const EXITING: Duration = Duration::from_millis(500);
@@ -28,7 +28,7 @@ fn end_dead_among(cx: &Context, session: &Session, is_suspect: fn(&SlotSender) -
     let deadline = cx.deadline().at_most(ONE_LOOK);
     let mut dead = Vec::new();
     for sender in slots::senders(session, deadline).unwrap_or_default().into_iter().filter(is_suspect) {
-        if let Some(why) = examine(&sender, deadline) {
+        if let Some(why) = examine(&sender) {
             log::info!("terminating the WAL sender that holds the slot {}, process {}: {why}", sender.slot, sender.pid);
             dead.push(sender.pid);
         }
@@ -44,7 +44,7 @@ fn end_dead_among(cx: &Context, session: &Session, is_suspect: fn(&SlotSender) -
     }
 }
 
-fn examine(sender: &SlotSender, deadline: Deadline) -> Option<Death> {
+fn examine(sender: &SlotSender) -> Option<Death> {
     let connection = connections::find(sender.client, sender.port)?;
-    death(&connection, address::is_here(connection.local.ip(), deadline))
+    death(&connection, address::is_here(connection.local.ip()))
 }
