@@ -6,8 +6,7 @@ use super::context::{Context, Outcome, out_of_time};
 use super::steps::election::final_position;
 use super::steps::primary::{disqualifications, publication};
 use super::steps::server::relaunch::{self, Launching};
-use super::steps::server::takeover::{self, Check};
-use super::steps::server::{startup, stopping};
+use super::steps::server::{deferred_start, stopping, takeover};
 use super::steps::{slots, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::{progress, shutdown};
@@ -32,8 +31,9 @@ struct Withdrawing {
 }
 
 /// Turns the primary into a standby. PostgreSQL can do that only by a restart: shut down, by force if the server is
-/// stuck, record the final position, and start as a standby. Meanwhile, withdraw what the primary published. A
-/// server that is recovering or shutting down is dealt with first, and the state is then observed again.
+/// stuck, record the final position, and start as a standby, unless a virtual address has to leave first. Meanwhile,
+/// withdraw what the primary published. A server that is recovering or shutting down is dealt with first, and the state
+/// is then observed again.
 pub(crate) fn run(cx: &Context) -> Outcome {
     let time = cx.deadline().remaining();
     let mut pace = Pace::up_to(Duration::from_millis(50));
@@ -59,6 +59,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
             Step::Gone | Step::RefuseAbsent(_) if cx.directory().is_being_rebuilt() => {
                 return Ok(ExitCode::Success);
             }
+            Step::Gone if deferred_start::is_pending(cx) => return Ok(ExitCode::Success),
             Step::Gone => return step_down_without_server(cx),
             Step::Restart(Manner::Fast) => return restart_as_standby(cx, found.session.as_ref()),
             Step::Restart(Manner::Force) => return restart_what_is_stuck(cx),
@@ -122,7 +123,8 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
     cx.notes.change(|notes| notes.wal.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
     let is_handed_over = is_last && ending == Ending::Fast;
     let launching = if is_handed_over { Launching::after_handing_over() } else { relaunch::as_noted(cx) };
-    start_after(cx, ending, launching, withdrawing)
+    let has_all_wal = if is_handed_over { close.unwrap_or_default() } else { Vec::new() };
+    start_after(cx, ending, launching, has_all_wal, withdrawing)
 }
 
 fn is_the_last_primary(cx: &Context) -> bool {
@@ -148,7 +150,7 @@ fn restart_what_is_stuck(cx: &Context) -> Outcome {
         slots::finish_withdrawing_hold(cx, withdrawing.hold);
         return step_down_without_server(cx);
     }
-    start_after(cx, ending, relaunch::as_noted(cx), withdrawing)
+    start_after(cx, ending, relaunch::as_noted(cx), Vec::new(), withdrawing)
 }
 
 /// Starts withdrawing what was published. The tools run while the server stops and starts, so they add no downtime.
@@ -156,13 +158,19 @@ fn begin_stepping_down(cx: &Context) -> Withdrawing {
     Withdrawing { hold: slots::begin_withdrawing_hold(cx), published: publication::begin_withdrawing(cx) }
 }
 
-fn start_after(cx: &Context, ending: Ending, launching: Launching, withdrawing: Withdrawing) -> Outcome {
+fn start_after(
+    cx: &Context,
+    ending: Ending,
+    launching: Launching,
+    has_all_wal: Vec<String>,
+    withdrawing: Withdrawing,
+) -> Outcome {
     if ending == Ending::Forced {
         log::warn!("demoted by force; the next election compares positions before promoting");
     }
     let left = final_position::record_checkpoint(cx, ending);
     let stays_down = cx.notes.load().transition.stop_planned == Some(true) && is_stopping_for_upgrade(cx.instance());
-    let started = if stays_down { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) };
+    let started = if stays_down { Ok(()) } else { deferred_start::start_or_defer(cx, launching, has_all_wal) };
     final_position::finish_publishing(cx, left);
     publication::finish_withdrawing(cx, withdrawing.published);
     slots::finish_withdrawing_hold(cx, withdrawing.hold);

@@ -8,6 +8,7 @@ use super::steps::change::{configuration, next_start};
 use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::primary::{origin, promotion_history, scoring};
 use super::steps::report::{self, healthy};
+use super::steps::server::deferred_start::{self, Progress};
 use super::steps::server::{recovery, takeover, unarchived};
 use super::steps::{
     archiving, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
@@ -33,6 +34,17 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         cx.notes.change(|notes| (notes.presence.established, notes.report.kept_in_doubt) = (false, true));
     }
     launch::cut_log(cx.instance());
+    if !probe {
+        let time = cx.deadline().remaining();
+        match deferred_start::advance(cx)? {
+            Progress::AddressIsHere => {
+                unmonitored::note_monitored(cx);
+                return Ok(report::publish(cx, &Condition::awaiting_departure()));
+            }
+            Progress::Started if cx.deadline().remaining() < time * 3 / 4 => return Ok(ExitCode::Success),
+            Progress::Started | Progress::NotDeferred => {}
+        }
+    }
     site::upkeep::stand_aside_while_rejoining(cx);
     let code = rejoin::monitor::advance(cx).unwrap_or_else(|| monitor_server(cx))?;
     if probe && code == ExitCode::NotRunning {

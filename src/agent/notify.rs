@@ -4,6 +4,7 @@ use super::context::{Context, Outcome};
 use super::notes::Notes;
 use super::steps::election::{final_position, lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
+use super::steps::server::deferred_start;
 use super::steps::{follow, site, standby_health, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::progress;
@@ -30,18 +31,18 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     match event {
         Some((Moment::Pre, Operation::Promote)) if is_promoted_again(cx) => {}
         Some((Moment::Pre, Operation::Promote)) => {
+            deferred_start::before_election(cx);
             site::upstream::leave_before_vote(cx);
             poll::hold(cx);
             sync::copies::attach_to_candidate(cx);
         }
-        Some((Moment::Post, Operation::Promote)) => after_promotion(cx),
+        Some((Moment::Post, Operation::Promote)) => {
+            after_promotion(cx);
+            deferred_start::after_promotion(cx);
+        }
         Some((Moment::Pre, Operation::Demote)) => {
-            sync::candidate::prepare_succession(cx);
-            // The checkpoint may keep the checkpointer from reading a setting; the successor may connect only after it.
-            sync::upkeep::prepare_handover(cx);
-            let successor = handover::prepare_demotion(cx);
-            sync::upkeep::prepare_handover(cx);
-            successor.iter().for_each(|node| promotion_history::announce_handover(cx, node));
+            let (departure, ()) = concurrently(|| deferred_start::planned_departure(cx), || prepare_demotion(cx));
+            cx.notes.change(|notes| notes.transition.departure = departure);
         }
         Some((Moment::Post, Operation::Start)) => {
             cx.notes.change(|notes| notes.sync.note_started(&cx.request.notification.start));
@@ -52,6 +53,15 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         Some((Moment::Pre, Operation::Start) | (Moment::Post, Operation::Demote)) | None => {}
     }
     Ok(ExitCode::Success)
+}
+
+fn prepare_demotion(cx: &Context) {
+    sync::candidate::prepare_succession(cx);
+    // The checkpoint may keep the checkpointer from reading a setting; the successor may connect only after it.
+    sync::upkeep::prepare_handover(cx);
+    let successor = handover::prepare_demotion(cx);
+    sync::upkeep::prepare_handover(cx);
+    successor.iter().for_each(|node| promotion_history::announce_handover(cx, node));
 }
 
 /// Notes the primaries that this instance has run beside, which tells a failover from a cold start.
@@ -79,7 +89,8 @@ fn after_promotion(cx: &Context) {
         }
         return;
     }
-    if progress::streams_by_title(cx.instance()) != Some(true) {
+    let has_server = !deferred_start::is_pending(cx);
+    if has_server && progress::streams_by_title(cx.instance()) != Some(true) {
         sync::queries::end_if_commits_need_standby(cx, None);
     }
     let (reserved, ()) = concurrently(|| lineage::promise_what_is_reserved(cx).ok(), || follow::after_promotion(cx));
@@ -94,14 +105,14 @@ fn after_promotion(cx: &Context) {
     );
     // A primary that is demoted and stays has sent whole records.
     let is_switchover = cx.request.notification.is_switchover();
-    if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && !is_switchover) {
+    if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && has_server && !is_switchover) {
         let restarted = standby_health::restart_at_torn_record(cx, primary, timeline)
             .and_then(|_| standby_health::restart_if_confined(cx, primary, timeline));
         if let Err(failure) = restarted {
             log::warn!("this standby may be slow to follow {primary}: {failure}");
         }
     }
-    if let Some(timeline) = timeline.filter(|_| is_decided && !follow::follows_promoted(cx)) {
+    if let Some(timeline) = timeline.filter(|_| is_decided && has_server && !follow::follows_promoted(cx)) {
         let begun = reconnection::begin(cx.instance(), &cx.request.resource, timeline);
         begun.unwrap_or_else(|error| log::warn!("{error}; this standby may take seconds to reconnect"));
     }

@@ -6,8 +6,8 @@ use super::context::{Context, Outcome};
 use super::fallback::Fallback;
 use super::notes::Notes;
 use super::steps::election::{candidacy, unmonitored};
-use super::steps::server::startup;
 use super::steps::server::takeover::Check;
+use super::steps::server::{deferred_start, startup};
 use super::steps::{checks, follow};
 use crate::instance::process::processes;
 use crate::sys::{Pace, concurrently};
@@ -21,6 +21,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         return startup::become_standby(cx, Check::Configuration).map(|()| ExitCode::Success);
     }
     unmonitored::disqualify_if_unmonitored(cx);
+    deferred_start::before_start(cx);
     cx.notes.change(Notes::forget_last_run);
     let stands = cx.directory().has_instance();
     // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,

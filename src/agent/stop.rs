@@ -69,6 +69,7 @@ fn begin_stop(cx: &Context) -> bool {
     let mut restarts = false;
     cx.notes.change(|notes| {
         restarts = notes.transition.start_planned.take().unwrap_or(false);
+        notes.transition.deferred_start = None;
         if !restarts {
             notes.election.forget();
             notes.server.relaunch = None;

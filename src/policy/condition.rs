@@ -267,6 +267,11 @@ impl Condition {
         Self::new(role, Activity::Recovering, Some(reason.to_owned()))
     }
 
+    /// A demoted primary whose start as a standby is deferred.
+    pub(crate) fn awaiting_departure() -> Self {
+        Self::degraded_standby(Activity::Recovering, "it is started once the virtual address has left its node")
+    }
+
     /// A standby whose upstream is its own server.
     #[must_use]
     pub fn own_upstream() -> Self {

@@ -16,7 +16,7 @@ use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::policy::overview::silence_kind::SLOW_FILES;
 use crate::policy::overview::silence_kind::SilenceKind::{self, Unproven};
 use crate::sys::{Background, Deadline, concurrently, now};
-use crate::types::{Follow, NodeName};
+use crate::types::{Follow, NodeName, Role};
 
 /// How long to look for a server that runs where Pacemaker knows of none, as after a boot. Its node is usually off.
 const STRAY: Duration = Duration::from_millis(500);
@@ -176,7 +176,8 @@ pub fn ask_by(
             Way::AsStandby(kind) => (Some(member.address.clone()), vec![kind]),
         };
         let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
-        let how = if host.is_none() || member.holds_its_port() { Route::ask } else { Route::ask_warily };
+        let holds_port = member.holds_its_port() && !awaits_departure(overview, member);
+        let how = if host.is_none() || holds_port { Route::ask } else { Route::ask_warily };
         let ask = move |it| {
             let route = route(&it, host.as_deref(), deadline)?;
             let question = || how(&route, &it, &kinds, &statements, deadline);
@@ -193,6 +194,12 @@ pub fn ask_by(
     let end = Deadline::after(deadline.remaining() + Duration::from_millis(200));
     let stuck = || Err(Silence::NotAsked(SLOW_FILES.to_owned()));
     begun.into_iter().map(|(node, answer)| (node, answer.wait(end).unwrap_or_else(stuck))).collect()
+}
+
+/// A demoted server stays down while its node has the primary's address.
+fn awaits_departure(overview: &Overview, member: &Member) -> bool {
+    let mut here = overview.status.others.iter().filter(|(_, node)| node.as_ref() == Some(&member.name));
+    member.role == Some(Role::Standby) && here.any(|(id, _)| overview.definition.followers.contains(id))
 }
 
 /// The local instance, if this user can run its programs. Never for a file, whose parameters could name any program.

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub(super) use caches::{
     ArchiveNote, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote, Roster, ScoreMemory, SlotNotes,
 };
-pub(super) use safety::{NotStreamingNote, PromotionNote};
+pub(super) use safety::{DeferredStart, NotStreamingNote, PromotionNote};
 
 use crate::policy::sync::memory::Memory;
 use crate::sys::ms_since_boot;

@@ -15,10 +15,15 @@
 //! | `missing`, `not_streaming` | the wait before a standby is disqualified begins again |
 //! | `commits_wait_on` | the checkpointer is asked again |
 //! | `orders` | a pending request is declined |
+//! | `departure` | a demoted server is started at once, and admits the clients of a virtual address |
+//! | `deferred_start` | a monitor finds the demoted server down, and Pacemaker recovers it |
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+
+use crate::policy::lifecycle::deferred_start::Departure;
 
 /// A postmaster's process id, and its start time according to the kernel.
 pub(super) type Postmaster = (i32, u64);
@@ -121,4 +126,22 @@ pub(crate) struct TransitionNotes {
     pub stop_planned: Option<bool>,
     /// Whether the transition that stops this instance starts it again, according to the pre-stop notification.
     pub start_planned: Option<bool>,
+    /// What leaves this node according to the pre-demote notification, until the server's next launch.
+    pub departure: Option<Departure>,
+    /// Set while a demoted server stays down for that.
+    pub deferred_start: Option<DeferredStart>,
+}
+
+/// A demoted server that has yet to be started as a standby.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct DeferredStart {
+    /// The virtual addresses that have to leave first.
+    pub addresses: Vec<IpAddr>,
+    /// When they are waited for no longer.
+    pub until_ms: u64,
+    /// The standbys that its shutdown has waited for.
+    pub has_all_wal: Vec<String>,
+    /// It was the only primary, and was shut down cleanly.
+    pub is_handed_over: bool,
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::ticket::{Sites, with_client};
 use crate::cluster::booth::Change;
 use crate::cluster::{ballots, site};
-use crate::operator::context::judge_all;
+use crate::operator::context::{Context, judge_all};
 use crate::operator::course::{self, wait_for};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::ignoring;
@@ -15,6 +15,7 @@ use crate::operator::options::{Options, duration};
 use crate::operator::output::Tone;
 use crate::policy::election::ballots::ballot_of;
 use crate::policy::findings::gate::{self, Operation};
+use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::activation::Token;
 use crate::policy::site::adoption::{Known, Refusal, Step, judge};
@@ -180,6 +181,7 @@ fn finish(sites: &Sites, plan: &Plan) -> Result<Option<Token>, Error> {
     match plan {
         Plan::HandOver(node) => {
             let token = token(sites, node)?;
+            await_server(context, node);
             out.print(Tone::Plain, &format!("token: {token}"));
             out.command("at the other site: ", &format!("{} site activate --token {token}", context.program()));
             return Ok(Some(token));
@@ -193,6 +195,17 @@ fn finish(sites: &Sites, plan: &Plan) -> Result<Option<Token>, Error> {
         Plan::Revoke => out.say("There is no token, because there was no primary."),
     }
     Ok(None)
+}
+
+/// The activation asks the demoted server, which a monitor starts once an address of both sites has left.
+fn await_server(context: &Context, node: &NodeName) {
+    if context.definition.followers.is_empty() {
+        return;
+    }
+    course::follow(Duration::from_secs(30), || {
+        let overview = context.again()?.overview(context.options.deadline(3))?;
+        Ok(!matches!(overview.answer(node), Some(Err(Silence::NoAnswer(_)))))
+    });
 }
 
 /// A demotion publishes its shutdown checkpoint only if the stop was clean.

@@ -1,5 +1,6 @@
 //! Starting, stopping, monitoring, promoting and demoting the local instance.
 
+pub(crate) mod deferred_start;
 pub mod demote;
 pub mod monitor;
 pub mod overrides;

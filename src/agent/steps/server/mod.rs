@@ -1,5 +1,6 @@
 //! Starting and stopping the local server.
 
+pub(crate) mod deferred_start;
 pub(crate) mod overrides;
 pub(crate) mod primary_history;
 pub(crate) mod recovery;

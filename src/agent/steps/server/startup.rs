@@ -32,6 +32,7 @@ pub(crate) fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> 
 
 /// Like [`become_standby`], with the given launch options.
 pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
+    cx.notes.change(|notes| (notes.transition.departure, notes.transition.deferred_start) = (None, None));
     defer_to_restore_or_upgrade(cx)?;
     launched.stays_standby = true;
     let mut pace = Pace::up_to(Duration::from_millis(10));

@@ -1,0 +1,154 @@
+//! Keeps a demoted server down until the virtual addresses have left its node, by the rules of
+//! [`crate::policy::lifecycle::deferred_start`].
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::relaunch::{self, Launching};
+use super::startup;
+use super::takeover::{self, Check};
+use crate::agent::context::Context;
+use crate::agent::notes::DeferredStart;
+use crate::agent::steps::follow;
+use crate::cluster::{self, cib::Cib};
+use crate::instance::process::processes;
+use crate::instance::{address, reconnection};
+use crate::policy::lifecycle::deferred_start::{BRIEFLY, Departure, Need, Successor, departure, need};
+use crate::sys::{Deadline, Pace, ms_since_boot};
+use crate::types::{Failure, Timeline};
+
+/// What a monitor has made of a deferred start.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    NotDeferred,
+    AddressIsHere,
+    Started,
+}
+
+/// For the notification before a demotion: the addresses that are to leave this node.
+pub(crate) fn planned_departure(cx: &Context) -> Option<Departure> {
+    let planned = &cx.request.notification;
+    let own = cx.node.name().ok().filter(|own| planned.demote.contains(own))?;
+    let successor = match planned.promote.first() {
+        Some(node) if *node == own => Successor::ThisNode,
+        Some(_) => Successor::AnotherNode,
+        None => Successor::Nobody,
+    };
+    let cib = match Cib::query(cx.deadline().at_most(BRIEFLY)) {
+        Ok(cib) => cib,
+        Err(error) => {
+            log::warn!("{error}; the demoted server may admit clients of a virtual address");
+            return None;
+        }
+    };
+    let definition = cib.definition(&cx.request.resource)?;
+    departure(&definition, cluster::address::of_primary(&cib, &definition), successor)
+}
+
+/// For a demotion that has stopped the server: starts it as a standby, or leaves that to a later action.
+pub(crate) fn start_or_defer(cx: &Context, launching: Launching, has_all_wal: Vec<String>) -> Result<(), Failure> {
+    let Departure { mut addresses, seconds } = cx.notes.load().transition.departure.unwrap_or_default();
+    addresses.retain(|address| address::is_local(*address));
+    if addresses.is_empty() {
+        return startup::launch_standby(cx, Check::Nothing, launching);
+    }
+    // Whoever starts it meanwhile gets no second primary.
+    takeover::write_standby_signal(cx, Check::Nothing)?;
+    log::info!("the server stays down until {} has left this node", listed(&addresses));
+    let until_ms = ms_since_boot().saturating_add(seconds.saturating_mul(1000));
+    let deferred = DeferredStart { addresses, until_ms, has_all_wal, is_handed_over: launching.is_compared };
+    cx.notes.change(|notes| notes.transition.deferred_start = Some(deferred));
+    // Without the note, a monitor would take the stopped server for a failure.
+    if is_pending(cx) { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) }
+}
+
+pub(crate) fn is_pending(cx: &Context) -> bool {
+    cx.notes.load().transition.deferred_start.is_some()
+}
+
+/// Starts the server if the election needs it. If that fails, its files give its vote, and a monitor finds it down.
+pub(crate) fn before_election(cx: &Context) {
+    let (notes, planned) = (cx.notes.load(), &cx.request.notification);
+    let Some(deferred) = notes.transition.deferred_start else { return };
+    let (Ok(own), [candidate]) = (cx.node.name(), &planned.promote[..]) else { return };
+    if !planned.present_at_promotion().contains(&own) {
+        return;
+    }
+    let verdict = need(&own, candidate, &deferred.has_all_wal, notes.election.picked.is_some());
+    log::debug!("verdict on the deferred start: {verdict:?}, from {deferred:?}, candidate {candidate}");
+    match verdict {
+        Need::Nothing => return,
+        Need::StartAtOnce => {}
+        Need::StartAfterBriefWait => wait_briefly(cx, &deferred.addresses),
+    }
+    if let Err(failure) = start(cx, &deferred) {
+        log::warn!("the demoted server does not start: {failure}");
+    }
+}
+
+/// Holds the first monitor back until a slow address has left: the second would start the server a whole interval later,
+/// and commits may need it. The address cannot start elsewhere before that anyway.
+pub(crate) fn after_promotion(cx: &Context) {
+    let Some(deferred) = cx.notes.load().transition.deferred_start else { return };
+    let left = Duration::from_millis(deferred.until_ms.saturating_sub(ms_since_boot()));
+    await_departure(&deferred.addresses, cx.deadline().at_most(left.min(cx.deadline().remaining() * 9 / 10)));
+}
+
+/// For the start of a primary that Pacemaker has demoted and stopped, as it does with one that has failed.
+pub(crate) fn before_start(cx: &Context) {
+    let Some(departure) = cx.notes.load().transition.departure else { return };
+    if !cx.is_candidate() {
+        wait_briefly(cx, &departure.addresses);
+    }
+}
+
+/// For a recurring monitor. Pacemaker runs the first one right after the promotion, beside the start of the addresses.
+pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
+    let Some(deferred) = cx.notes.load().transition.deferred_start else { return Ok(Progress::NotDeferred) };
+    if processes::is_running(cx.instance()) {
+        cx.notes.change(|notes| notes.transition.deferred_start = None);
+        return Ok(Progress::NotDeferred);
+    }
+    let have_left = await_departure(&deferred.addresses, cx.deadline().at_most(cx.deadline().remaining() / 4));
+    if !have_left {
+        if ms_since_boot() < deferred.until_ms {
+            return Ok(Progress::AddressIsHere);
+        }
+        log::warn!("Pacemaker has not stopped {} on this node", listed(&deferred.addresses));
+    }
+    start(cx, &deferred)?;
+    // The other standbys have done this when they were notified of the promotion.
+    if follow::follows_promoted(cx) {
+        follow::after_start(cx);
+    } else if let Some(timeline) = cx.notes.load().election.reserved_timeline {
+        let begun = reconnection::begin(cx.instance(), &cx.request.resource, Timeline(timeline));
+        begun.unwrap_or_else(|error| log::warn!("{error}; this standby may take seconds to connect"));
+    }
+    Ok(Progress::Started)
+}
+
+fn start(cx: &Context, deferred: &DeferredStart) -> Result<(), Failure> {
+    let launching = if deferred.is_handed_over { Launching::after_handing_over() } else { relaunch::as_noted(cx) };
+    startup::launch_standby(cx, Check::Nothing, launching)
+}
+
+fn wait_briefly(cx: &Context, addresses: &[IpAddr]) {
+    let have_left = await_departure(addresses, cx.deadline().at_most(BRIEFLY));
+    if !have_left {
+        log::warn!("this node still has {}, but the election needs its server", listed(addresses));
+    }
+}
+
+fn await_departure(addresses: &[IpAddr], deadline: Deadline) -> bool {
+    let mut pace = Pace::up_to(Duration::from_millis(20));
+    while addresses.iter().copied().any(address::is_local) {
+        if !pace.step(deadline) {
+            return false;
+        }
+    }
+    true
+}
+
+fn listed(addresses: &[IpAddr]) -> String {
+    addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
