@@ -24,6 +24,11 @@ fn exit_code() -> i32 {
         sys::flush_log();
         return 0;
     }
+    if first == "wake-clients" && std::env::var_os("OCF_RESOURCE_INSTANCE").is_some() {
+        agent::wake_clients(&Environment::of_this_process());
+        sys::flush_log();
+        return 0;
+    }
     if first == "pgbouncer" {
         return operator::pgbouncer_worker() as i32;
     }

@@ -136,6 +136,16 @@ pub fn reconnect(environment: &Environment, timeline: &str) {
     }
 }
 
+/// Wakes the clients of the last primary. This is a separate process, which a promotion starts.
+#[doc(hidden)]
+pub fn wake_clients(environment: &Environment) {
+    let Ok(request) = Request::read(environment) else { return };
+    start_log(&request, "wake-clients");
+    if let Err(failure) = steps::clients::waking::work(&Context::new(request)) {
+        log::warn!("{failure}; clients of the last primary may wait until their own timeouts");
+    }
+}
+
 fn start_log(Request { resource, parameters, .. }: &Request, action: &str) {
     let fields = [("resource", resource.as_str()), ("action", action)];
     let is_json = parameters.log_format() == Ok(LogFormat::Json);

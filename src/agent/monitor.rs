@@ -11,7 +11,7 @@ use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
 use super::steps::server::{recovery, takeover, unarchived};
 use super::steps::{
-    archiving, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
+    archiving, clients, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
 };
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
@@ -105,6 +105,7 @@ fn look_after(cx: &Context, role: Role, session: Option<&Session>) -> Result<Opt
     next_start::look_after(cx, session);
     reachability::look_after(cx, role, session);
     warnings::look_after(cx, session);
+    clients::listing::look_after(cx, role);
     Ok(condition)
 }
 

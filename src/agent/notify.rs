@@ -145,6 +145,7 @@ fn outdate(notes: &mut Notes, done: Operation) {
     notes.unlist_degraded_again();
     if done != Operation::Demote {
         notes.slots.forget_the_cluster();
+        notes.clients.query_due_ms = 0;
     }
     match done {
         Operation::Promote => {

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::context::{Context, Outcome, out_of_time};
+use super::steps::clients::{listing, waking};
 use super::steps::election::{confirmation, poll};
 use super::steps::primary::promotion::{self, Attempt};
 use super::steps::primary::{origin, second_promotion};
@@ -69,7 +70,11 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         let waits_for = match step {
             Step::Done => return settle_existing_primary(cx, session),
             Step::Elect => match promotion::promote_standby(cx, session, &mut launched, &mut elected) {
-                Ok(Attempt::Promoted) => return Ok(ExitCode::Success),
+                Ok(Attempt::Promoted) => {
+                    waking::begin(cx);
+                    listing::after_promotion(cx);
+                    return Ok(ExitCode::Success);
+                }
                 Ok(Attempt::StoppedForRestart) => {
                     watch = None;
                     answered = Instant::now();

@@ -31,7 +31,19 @@ pub(super) fn values<T: Codec>(
 
 /// The nodes' texts of an attribute, for a reader that decodes only some of them, or has to know of newer ones.
 pub(super) fn texts(cluster: &Cluster, row: &Row, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
-    read(&row.name(&cluster.resource), deadline)
+    read(&row.name(&cluster.resource), &["-A"], deadline)
+}
+
+/// One node's value, for an attribute whose values together may be too long for the daemon's answer.
+pub(super) fn value_of<T: Codec>(
+    cluster: &Cluster,
+    attribute: &Attribute<T>,
+    node: &NodeName,
+    deadline: Deadline,
+) -> Result<Option<T>, ClusterError> {
+    let entries = read(&attribute.name(&cluster.resource), &["-N", node.as_str()], deadline)?;
+    let Some(entry) = entries.iter().find(|entry| entry.node == *node) else { return Ok(None) };
+    Ok(formats::decode_current(cluster, attribute, Some(node), &entry.value))
 }
 
 /// Starts setting an attribute of `node`, by default of this node. `None` removes it.
@@ -68,9 +80,9 @@ pub(super) fn set_on_each<T: Codec>(
     started.into_iter().map(|running| complete(running, deadline)).collect()
 }
 
-/// Reads an attribute on all nodes. The list is empty if no node has it.
-fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
-    let output = Program::new("attrd_updater").args(["-n", name, "-Q", "-A"]).output(bounded(deadline))?;
+/// Reads an attribute on the nodes that these options select. The list is empty if none has it.
+fn read(name: &str, nodes: &[&str], deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
+    let output = Program::new("attrd_updater").args(["-n", name, "-Q"]).args(nodes).output(bounded(deadline))?;
     if output.status.success() {
         return Ok(entries(&output.stdout));
     }

@@ -9,6 +9,7 @@ pub mod ballots;
 pub(crate) mod booth;
 pub mod cib;
 pub mod claim;
+pub(crate) mod connections;
 pub(crate) mod controllers;
 pub mod corosync;
 pub(crate) mod decisions;

@@ -23,6 +23,7 @@ pub(crate) mod reconnection;
 pub mod rejoin;
 pub(crate) mod restore;
 pub mod server;
+pub(crate) mod tickle;
 pub(crate) mod unit;
 pub(crate) mod upgrade;
 pub mod wal;

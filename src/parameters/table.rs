@@ -3,16 +3,18 @@
 //! A parameter that accepts any text is a public field. One that can be malformed (`String => Type`) is kept as text and
 //! parsed by its accessor, so that a mistake in it fails only the actions that need it. [`Entry`] explains the keys.
 
-use std::path::{Path, PathBuf};
+mod derived;
+
+use std::path::PathBuf;
 use std::time::Duration;
 
 use super::endpoint::{Endpoint, endpoints, slot_name};
 use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
-use super::parsers::{limit, malformed, one_of, positive, rejected, relative_among, seconds};
+use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
-    Degraded, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SharedHba, SharedSettings, SyncMethod,
-    SyncMode, Transfer, UseSlots, stable_hash, start_option,
+    Degraded, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SyncMethod, SyncMode, Transfer,
+    UseSlots,
 };
 
 parameters! {
@@ -378,6 +380,16 @@ parameters! {
         content: Content::Integer,
     }
 
+    wake_clients: String => bool {
+        parser: one_of(&[("yes", true), ("no", false)]),
+        expected: "yes or no",
+        default: Value("yes"),
+        reloadable: true,
+        short: "Whether a new primary resets the connections of a lost one",
+        long: "With `yes` the primary gives the other nodes a list of the virtual addresses' connections. After a \
+            failover, clients that still wait for the old primary get an error at once. See pgbaton-applications(7).",
+    }
+
     log_format: String => LogFormat {
         parser: one_of(&[("text", LogFormat::Text), ("json", LogFormat::Json)]),
         expected: "'text' or 'json'",
@@ -425,75 +437,6 @@ parameters! {
         long: "Deprecated. This was the template for `recovery.conf`, which PostgreSQL 12 and newer do not read. The \
             agent runs only with those versions, so `validate-all` and `start` fail when it is set.",
         deprecated: true,
-    }
-}
-
-impl Parameters {
-    /// The environment variables that pass the parameters on to the rejoin worker.
-    #[must_use]
-    pub fn variables(&self) -> Vec<(String, String)> {
-        let names = TABLE.iter().filter(|entry| entry.worker).map(|entry| entry.name);
-        names.filter_map(|name| Some((format!("OCF_RESKEY_{name}"), self.text(name)?))).collect()
-    }
-
-    /// Unlike the other parsers, these have reasons of their own.
-    fn complaints_of_shared(&self) -> impl Iterator<Item = Failure> {
-        let reasons = [
-            ("settings", SharedSettings::typed(&self.settings).err()),
-            ("hba", SharedHba::of_parameter(&self.hba).err()),
-        ];
-        reasons.into_iter().filter_map(|(name, why)| Some(rejected(name, why?)))
-    }
-
-    /// The order in `request`, unless that is empty or malformed.
-    pub(crate) fn order(&self) -> Option<NodeOrder> {
-        NodeOrder::parse(&self.request)
-    }
-
-    /// The server's main configuration file.
-    pub(crate) fn config_file(&self) -> PathBuf {
-        self.given_config_file().unwrap_or_else(|| self.pgdata.join("postgresql.conf"))
-    }
-
-    pub(crate) fn allow_clone(&mut self) {
-        "clone".clone_into(&mut self.rejoin);
-    }
-
-    fn given_config_file(&self) -> Option<PathBuf> {
-        start_option(&self.start_opts, "config_file").map(PathBuf::from)
-    }
-
-    /// The agent, the server and the commands all have different working directories.
-    fn complaints_of_paths(&self) -> Vec<Failure> {
-        relative_among([
-            ("bindir", Some(self.bindir.clone())),
-            ("pgdata", Some(self.pgdata.clone())),
-            ("datadir", self.datadir.clone()),
-            ("start_opts: config_file", self.given_config_file()),
-        ])
-    }
-
-    /// Whether there are two sites. A malformed value counts, or a typing error would switch the guards off.
-    pub(crate) fn has_other_site(&self) -> bool {
-        !self.other_site.is_empty()
-    }
-
-    /// Whether any PgBouncer is named. A malformed value counts, so that a switchover is refused.
-    pub(crate) fn has_pgbouncer(&self) -> bool {
-        !self.pgbouncer.is_empty()
-    }
-
-    /// A number that changes with any reloadable parameter.
-    #[must_use]
-    pub fn digest(&self) -> u64 {
-        let values = TABLE.iter().filter(|entry| entry.reloadable).filter_map(|entry| self.text(entry.name));
-        stable_hash(&values.collect::<Vec<_>>().join("\n"))
-    }
-
-    /// The data directory: `datadir` if it is set, otherwise `pgdata`.
-    #[must_use]
-    pub fn data_directory(&self) -> &Path {
-        self.datadir.as_deref().unwrap_or(&self.pgdata)
     }
 }
 

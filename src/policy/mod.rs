@@ -5,6 +5,7 @@ pub(crate) mod absence;
 pub(crate) mod address;
 pub mod change;
 pub mod condition;
+pub(crate) mod connections;
 pub(crate) mod constraints;
 pub mod convert;
 pub mod doctor;

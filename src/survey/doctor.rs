@@ -10,9 +10,9 @@ use super::overview::{self, Way, ask_by};
 use super::requirements::{self, Advice};
 use super::sbd::{self, variables};
 use crate::cluster::corosync;
-use crate::instance::checkup;
 use crate::instance::peer::{PHYSICAL, Route, SQL};
 use crate::instance::server::connect;
+use crate::instance::{checkup, tickle};
 use crate::parameters::Parameters;
 use crate::policy::doctor::facts::{Answers, Known, Local, Systemd, major};
 use crate::policy::findings::facts::Facts;
@@ -40,6 +40,7 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     let ((servers, (streaming, rewinding)), (corosync, systemd)) = concurrently(of_servers, of_machine);
     let local = local.wait(deadline).flatten();
     facts.sbd = here().and_then(|()| sbd::in_effect(deadline.at_least(ONE_LOOK).at_most(ONE_LOOK)));
+    facts.has_tickle_tcp = here().map(|()| tickle::program().is_some());
     facts.has_softdog = facts.sbd.as_ref().is_ok_and(|it| sbd::is_software(sbd::watchdog(it)));
     facts.local = local.unwrap_or_else(|| Err("this node's instance cannot be examined in time".to_owned()));
     facts.servers = servers;

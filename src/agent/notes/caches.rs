@@ -1,6 +1,7 @@
 //! The notes that save a question or measure a wait. Without one, the question is asked or the wait begins again.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -344,6 +345,20 @@ impl ReachabilityNotes {
     pub(crate) fn names(&self, node: &NodeName) -> bool {
         self.unreached.iter().any(|it| it.node == *node)
     }
+}
+
+/// The list of connections that this primary has given to the other nodes; for `clients::listing`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ClientNotes {
+    pub list_due_ms: u64,
+    pub digest: Option<u64>,
+    /// When the next two are read again.
+    pub query_due_ms: u64,
+    /// The virtual addresses that go with the primary.
+    pub addresses: Vec<IpAddr>,
+    /// The nodes that run a standby.
+    pub nodes: Vec<NodeName>,
 }
 
 /// The parameters and settings that are applied; for `change::configuration`.

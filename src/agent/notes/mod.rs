@@ -15,7 +15,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub(super) use caches::{
-    ArchiveNote, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote, Roster, ScoreMemory, SlotNotes,
+    ArchiveNote, ClientNotes, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote, Roster,
+    ScoreMemory, SlotNotes,
 };
 pub(super) use safety::{DeferredStart, NotStreamingNote, PromotionNote};
 
@@ -82,6 +83,7 @@ pub(super) struct Notes {
     pub hba: caches::HbaNotes,
     pub next_start: caches::NextStartNotes,
     pub reachability: caches::ReachabilityNotes,
+    pub clients: caches::ClientNotes,
     pub slots: caches::SlotNotes,
     pub site: site::SiteNotes,
     pub keep_size: caches::KeepSizeNotes,
@@ -117,6 +119,7 @@ impl Notes {
         self.published.lag.clear();
         self.warnings.published_ms = None;
         self.warnings.due_ms = 0;
+        self.clients.query_due_ms = 0;
         (self.published.timeline, self.about.published) = (None, false);
         self.published.oldest = self.published.oldest.take().map(|_| String::new());
         (self.report.state_shown, self.slots.published) = (None, None);

@@ -3,6 +3,7 @@
 pub(crate) mod archiving;
 pub(crate) mod change;
 pub(crate) mod checks;
+pub(crate) mod clients;
 pub(crate) mod election;
 pub(crate) mod follow;
 pub(crate) mod login_refused;

@@ -19,6 +19,7 @@ use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
 use values::InModule;
 
+use crate::policy::connections::Connections;
 use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::schedule::Scheduled;
@@ -353,6 +354,14 @@ attributes! {
         place: Private,
         if_newer: Accepted,
         effect: "None: the value is not interpreted.",
+    }
+
+    /// The clients that this node wakes when it gets a virtual address.
+    CONNECTIONS: Connections {
+        name: Suffix("connections"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "No client is woken.",
     }
 
     /// Present if the instance has run since its node joined.

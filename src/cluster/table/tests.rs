@@ -114,6 +114,8 @@ impl Released {
         self.texts(&HERE, "pgbaton-pgsql-here", Private, &["1"]);
         self.texts(&BLIND, "pgbaton-pgsql-blind", Private, &["86400123"]);
         self.texts(&NOT_STREAMING, "pgbaton-pgsql-not-streaming", Private, &["86400123"]);
+        let connections = "@192.0.2.100:5432 192.0.2.7=40000,2 192.0.2.8=51234 @[2001:db8::1]:5432 2001:db8::7=40000";
+        self.texts(&CONNECTIONS, "pgbaton-pgsql-connections", Private, &[connections]);
         self.texts(&RING, "pgbaton-pgsql-ring", Private, &["86400123"]);
         self.texts(&HOLD, "pgbaton-pgsql-hold", Private, &["none", "srv2=0/5000000 srv3=-"]);
         self.texts(&OLDEST, "pgbaton-pgsql-oldest", Private, &["5A/1F000000"]);

@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, SocketAddr};
 
 use crate::policy::slots::senders::Connection;
+use crate::sys::Deadline;
 
 const ESTABLISHED: &str = "01";
 
@@ -13,6 +14,16 @@ pub(crate) fn find(client: SocketAddr, port: u16) -> Option<Connection> {
     let file = File::open(if client.is_ipv4() { "/proc/net/tcp" } else { "/proc/net/tcp6" }).ok()?;
     let mut all = BufReader::new(file).lines().map_while(Result::ok).filter_map(|line| connection(&line));
     all.find(|it| it.remote == client && it.local.port() == port)
+}
+
+/// The established connections to this port, as far as they are read by the deadline.
+pub(crate) fn to_port(port: u16, deadline: Deadline) -> Vec<Connection> {
+    let mut found = Vec::new();
+    for file in ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok()) {
+        let lines = BufReader::new(file).lines().map_while(Result::ok).take_while(|_| !deadline.has_passed());
+        found.extend(lines.filter_map(|line| connection(&line)).filter(|it| it.local.port() == port));
+    }
+    found
 }
 
 /// The columns are those of `get_tcp4_sock` in tcp_ipv4.c.

@@ -8,6 +8,7 @@
 //! | finds nothing, and lacks a fact about any node | not checked |
 //! | finds nothing, and lacks nothing | ok |
 
+pub(crate) mod clients;
 pub(crate) mod corosync;
 pub mod facts;
 pub(crate) mod fencing;

@@ -10,7 +10,8 @@ use super::row::Step::{
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
 use super::{access, changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
 use crate::policy::doctor::{
-    corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged, zones,
+    clients, corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged,
+    zones,
 };
 
 const CONSTRAINTS: Check = check("constraints", "no constraint left by a move or ban");
@@ -242,6 +243,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
         .forbids(&[Demote])
         .unless_ignored(),
+    local("wake-clients", clients::waking, "a failover that wakes the address's clients"),
     setup_under(QUORUM, pacemaker::quorum_policy),
     // The setup of Corosync, fencing and systemd.
     setup("token", corosync::token, "a token as short as the machines allow"),

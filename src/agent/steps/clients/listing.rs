@@ -1,0 +1,113 @@
+//! The monitor gives the other nodes the connections of the virtual addresses.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::ClientNotes;
+use crate::cluster::cib::Cib;
+use crate::cluster::{self, ClusterError, members};
+use crate::instance::address;
+use crate::instance::process::connections;
+use crate::policy::connections::Connections;
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::{Role, stable_hash};
+
+/// With a monitor every 2 s, no list is more than 10 s old. Each change is a line in every node's log.
+const BETWEEN_LISTS_MS: u64 = 7_000;
+
+/// How often the addresses and the nodes are read. An unchanged list is then written again, in case a node has lost it.
+const BETWEEN_QUERIES_MS: u64 = 60_000;
+
+/// The first monitor of a new primary runs beside the start of its addresses.
+const AFTER_PROMOTION_MS: u64 = 1_500;
+
+/// The last step of a monitor.
+pub(crate) fn look_after(cx: &Context, role: Role) {
+    if cx.request.parameters.wake_clients() == Ok(false) {
+        return;
+    }
+    let deadline = cx.deadline().at_most((cx.deadline().remaining() / 2).min(Duration::from_secs(2)));
+    let mut noted = cx.notes.load().clients;
+    let result = match role {
+        Role::Primary => give_to_standbys(cx, &mut noted, deadline),
+        Role::Standby => give_to_primary(cx, &mut noted, deadline),
+    };
+    match result {
+        Ok(()) => cx.notes.change(|notes| notes.clients = noted),
+        Err(error) => cx.notes.warn_once(&format!("{error}; a failover may not wake the newest clients")),
+    }
+}
+
+pub(crate) fn after_promotion(cx: &Context) {
+    let list_due_ms = ms_since_boot() + AFTER_PROMOTION_MS;
+    cx.notes.change(|notes| notes.clients = ClientNotes { list_due_ms, ..ClientNotes::default() });
+}
+
+fn give_to_standbys(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
+    let now = ms_since_boot();
+    if now < noted.list_due_ms {
+        return Ok(());
+    }
+    noted.list_due_ms = now + BETWEEN_LISTS_MS;
+    let established = established(cx, deadline);
+    if established.is_empty() {
+        return Ok(());
+    }
+    if now >= noted.query_due_ms {
+        read_addresses_and_nodes(cx, noted, deadline)?;
+        (noted.query_due_ms, noted.digest) = (now + BETWEEN_QUERIES_MS, None);
+    }
+    let list = list_of(cx, established, &noted.addresses);
+    let digest = Some(stable_hash(&list.to_string()));
+    // While no address has arrived, the other nodes may still need the list of the primary before.
+    if digest != noted.digest && !list.0.is_empty() {
+        cluster::connections::give_to(cx.cluster(), &noted.nodes, &list, deadline)?;
+        noted.digest = digest;
+    }
+    Ok(())
+}
+
+fn read_addresses_and_nodes(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
+    let cib = Cib::query(deadline)?;
+    let Some(definition) = cib.definition(&cx.request.resource) else { return Ok(()) };
+    noted.addresses = cluster::address::ips_of_primary(&cib, &definition);
+    if !noted.addresses.is_empty() {
+        noted.nodes = members::standbys(cx.cluster(), deadline)?;
+    }
+    Ok(())
+}
+
+/// A former primary may have had to run before its addresses had left. The kernel keeps the connections that it has
+/// admitted then.
+fn give_to_primary(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
+    if noted.addresses.is_empty() || noted.addresses.iter().copied().any(address::is_local) {
+        return Ok(());
+    }
+    let list = list_of(cx, established(cx, deadline), &noted.addresses);
+    if !list.0.is_empty() {
+        let promoted = members::promoted(cx.cluster(), deadline)?;
+        if promoted.is_empty() {
+            return Ok(());
+        }
+        cluster::connections::give_to(cx.cluster(), &promoted, &list, deadline)?;
+    }
+    *noted = ClientNotes::default();
+    Ok(())
+}
+
+/// Each connection's server and client.
+fn established(cx: &Context, deadline: Deadline) -> Vec<(SocketAddr, SocketAddr)> {
+    let Ok(port) = cx.request.parameters.pgport() else { return Vec::new() };
+    let all = connections::to_port(port, deadline.at_most(deadline.remaining() / 2));
+    all.into_iter().filter(|it| !it.local.ip().is_loopback()).map(|it| (it.local, it.remote)).collect()
+}
+
+fn list_of(cx: &Context, mut established: Vec<(SocketAddr, SocketAddr)>, addresses: &[IpAddr]) -> Connections {
+    established.retain(|(server, client)| addresses.contains(&server.ip()) && !addresses.contains(&client.ip()));
+    let (list, left_out) = Connections::within_limits(established);
+    if left_out > 0 {
+        cx.notes.warn_once("there are more connections than a failover can wake; see pgbaton-applications(7)");
+    }
+    list
+}
