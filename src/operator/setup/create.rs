@@ -26,6 +26,7 @@ use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::listening;
+use crate::policy::setup::configuration::FOR_SEVERAL_HOSTS;
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
 use crate::types::{Conninfo, NodeName, listed};
@@ -149,8 +150,8 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         }
         let hosts = match first.layout {
             Layout::Address(address) => address.to_string(),
-            Layout::NoAddress => format!("host={} target_session_attrs=read-write", listed(nodes, ",")),
-            Layout::Site(ours, theirs) => format!("host={ours},{theirs} target_session_attrs=read-write"),
+            Layout::NoAddress => format!("host={} {FOR_SEVERAL_HOSTS}", listed(nodes, ",")),
+            Layout::Site(ours, theirs) => format!("host={ours},{theirs} {FOR_SEVERAL_HOSTS}"),
         };
         if !first.listens_at_address()? {
             runner.warn(&format!("the servers do not listen at {hosts} yet; run pgbaton restart before clients move"));

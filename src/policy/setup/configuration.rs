@@ -81,11 +81,15 @@ impl Encryption {
     }
 }
 
+/// What a client needs beside a list of hosts: nobody tells it that its host is lost.
+pub(crate) const FOR_SEVERAL_HOSTS: &str = "connect_timeout=2 keepalives_idle=1 keepalives_interval=1 \
+    tcp_user_timeout=5000 target_session_attrs=read-write";
+
 /// docs/setup.md gives the reason for each keyword. `dbname` is for failover slots.
 pub(crate) fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Result<Conninfo, ConninfoError> {
     format!(
         "host={host} port={port} user={role} dbname=postgres application_name={node} tcp_user_timeout=10000 \
-         keepalives_idle=10"
+         keepalives_idle=5 keepalives_interval=1"
     )
     .parse()
 }
@@ -154,5 +158,12 @@ mod tests {
         assert!(!has_secrets(
             b"#x = 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
         ));
+    }
+
+    #[test]
+    fn clients_get_the_settings_of_the_manual() {
+        let examples = include_str!("../../../docs/applications.md").split("```text").skip(1).take(2);
+        let words: Vec<_> = examples.flat_map(|rest| rest.split("```").next().unwrap().split_whitespace()).collect();
+        assert_eq!(words.join(" "), FOR_SEVERAL_HOSTS);
     }
 }
