@@ -206,6 +206,8 @@ fn assert_carried_over(lab: &Lab, checksums: &str) -> Verdict {
 fn push_old_cib(lab: &Lab) -> Verdict {
     lab.sql("srv1", "create table after_the_upgrade as select 1 as n")?;
     lab.expect_failures_of("pgsql", "start");
+    // Pacemaker gives the former parameters only to the stop.
+    lab.expect_failure("demote", &lab.primary()?);
     lab.expect("srv2", "cibadmin --replace --scope configuration --xml-file /root/old.xml", &[0])?;
     wait::until_true("the refusal of the old paths", LIMIT, || {
         says(lab, "srv2", "pgbaton status", 1, &["run pgbaton upgrade --to 17"]).map(|()| true)
