@@ -110,8 +110,12 @@ fn live_on(lab: &Lab) -> Verdict {
     let diverge = "pkill -STOP -f '^postgres: .*walsender'; cd /; runuser -u postgres -- psql -c 'set synchronous_commit = local' \
                    -c 'create table lost as select generate_series(1, 100000)'";
     says(lab, "srv2", diverge, 0, &[])?;
+    // If it were back before the election, it would hand that WAL over.
+    lab.stays_off_after_fencing("srv2")?;
     lab.power_off("srv2")?;
     lab.wait_for_another_primary("srv2")?;
+    lab.boots_after_fencing("srv2")?;
+    lab.power_on("srv2")?;
     lab.wait_for_full_strength_within(LIMIT)?;
     lab.wait_until_logged(&mark, "; rewinding")?;
     demand(lab.logged(&mark, "cloning")?.is_empty(), "the former primary was cloned")?;
