@@ -54,6 +54,11 @@ const PATRONI: &str = r#"pg_dropcluster --stop $V main; printf 'etcd3:\n  host: 
         /etc/patroni/$V-main.yml
     printf 'watchdog:\n  mode: "off"\n' >>/etc/patroni/$V-main.yml; systemctl enable --now patroni@$V-main"#;
 
+/// Patroni 3.0 sets `synchronous_standby_names` again only if its choice differs from the one in etcd.
+const RESUME_PATRONI: &str = r#"sleep 5; ctl="patronictl -c /etc/patroni/$V-main.yml"
+    $ctl edit-config --quiet --force --set synchronous_mode=false; $ctl resume --wait
+    $ctl edit-config --quiet --force --set synchronous_mode=true"#;
+
 fn await_answer(lab: &Lab, sql: &str, wanted: &str) -> Verdict {
     wait::until_true(&format!("{wanted} for: {sql}"), LIMIT, || Ok(lab.sql("srv1", sql)? == wanted))
 }
@@ -206,7 +211,7 @@ pub(super) fn from_patroni(lab: &Lab) -> Verdict {
         await_standbys(lab, "pgbaton")?;
         says(lab, "srv1", NEVER_ALONE, 0, &[])?;
         everywhere(lab, "systemctl enable --now patroni@$V-main")?;
-        everywhere(&only(lab, &["srv1"]), "sleep 5; patronictl -c /etc/patroni/$V-main.yml resume --wait")?;
+        everywhere(&only(lab, &["srv1"]), RESUME_PATRONI)?;
         await_standbys(lab, "replicator")?;
         // Patroni 3.0 empties `synchronous_standby_names` at each of its starts, as the page says.
         says(lab, "srv1", "sleep 1; : >/var/log/alone.log", 0, &[])?;
