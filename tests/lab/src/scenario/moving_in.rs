@@ -65,7 +65,8 @@ fn await_answer(lab: &Lab, sql: &str, wanted: &str) -> Verdict {
 
 fn await_standbys(lab: &Lab, role: &str) -> Verdict {
     let sql = format!(
-        "select count(*), bool_or(sync_state <> 'async') from pg_stat_replication where state = 'streaming' and usename = '{role}'"
+        "select count(*), bool_or(sync_state <> 'async') from pg_stat_replication \
+         where state = 'streaming' and usename = '{role}' and application_name <> 'pg_basebackup'"
     );
     await_answer(lab, &sql, "2|t")
 }
