@@ -106,14 +106,15 @@ impl<F: Field> Field for Option<F> {
 }
 
 /// Makes `TABLE` and a struct with one field per entry. An entry with `=> Type` also gets an accessor of the same name,
-/// which parses the field. The keys after `long` are optional fields of [`Entry`].
+/// which parses the field, and is public unless `visible_in` says otherwise. The keys after `long` are optional fields of
+/// [`Entry`].
 macro_rules! parameters {
     (
         $(#[$attribute:meta])*
         pub struct $parameters:ident;
         $(
             $visibility:vis $name:ident: $field:ty $(=> $parsed:ty)? {
-                $(parser: $parser:expr, expected: $expected:literal,)?
+                $(parser: $parser:expr, expected: $expected:literal, $(visible_in: $scope:tt,)?)?
                 default: $default:expr,
                 reloadable: $reloadable:literal,
                 short: $short:literal,
@@ -166,7 +167,7 @@ macro_rules! parameters {
                 ///
                 /// # Errors
                 #[doc = concat!("Unless the value is ", $expected, ".")]
-                pub fn $name(&self) -> Result<$parsed, Failure> {
+                pub $(($scope))? fn $name(&self) -> Result<$parsed, Failure> {
                     ($parser)(self.$name.as_str()).ok_or_else(|| malformed(stringify!($name), &self.$name, $expected))
                 }
             )?)*

@@ -383,6 +383,7 @@ parameters! {
     wake_clients: String => bool {
         parser: one_of(&[("yes", true), ("no", false)]),
         expected: "yes or no",
+        visible_in: crate,
         default: Value("yes"),
         reloadable: true,
         short: "Whether a new primary resets the connections of a lost one",
