@@ -6,8 +6,9 @@ use std::time::Duration;
 use super::cib::{Cib, Index};
 use super::xml::Element;
 use crate::policy::address::{self, Kind, Limit, Part};
+use crate::policy::lifecycle::deferred_start::Stop;
 use crate::policy::overview::definition::Definition;
-use crate::types::pacemaker_timeout;
+use crate::types::{NodeName, pacemaker_timeout};
 
 /// Pacemaker's own.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -30,6 +31,25 @@ pub(crate) fn of_primary(cib: &Cib, definition: &Definition) -> Vec<Part> {
 /// The IP addresses that go with the primary.
 pub(crate) fn ips_of_primary(cib: &Cib, definition: &Definition) -> Vec<IpAddr> {
     address::ips(&of_primary(cib, definition))
+}
+
+/// How far the stops of these resources are on that node.
+pub(crate) fn stop_on(cib: &Cib, node: &NodeName, resources: &[String]) -> Stop {
+    let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node.as_str());
+    let operations: Vec<_> = states.flat_map(|state| state.all("lrm_rsc_op")).collect();
+    let stops: Vec<_> = operations.into_iter().filter(|op| op.get("operation") == "stop").collect();
+    let is_stopped = |resource: &String| {
+        // Pacemaker's entry for the last action that does not recur.
+        let id = format!("{resource}_last_0");
+        stops.iter().any(|op| op.get("id") == id && op.get("op-status") == "0" && op.get("rc-code") == "0")
+    };
+    if resources.iter().all(is_stopped) {
+        Stop::Done
+    } else if stops.iter().any(|op| op.get("op-status") == "-1") {
+        Stop::UnderWay
+    } else {
+        Stop::Outstanding
+    }
 }
 
 /// Whether this primitive, group or clone holds nothing but addresses.
@@ -64,5 +84,37 @@ fn limit<'a>(index: &Index<'a>, primitive: &'a Element, action: &str) -> Limit {
     Limit {
         timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
         operation: operation.and_then(|mut op| op.options.remove("id")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// From version 2.1.5, shortened.
+    #[test]
+    fn only_this_nodes_history_tells_of_a_stop() {
+        let last = |resource: &str, rest: &str| {
+            format!(r#"<lrm_resource id="{resource}"><lrm_rsc_op id="{resource}_last_0" {rest}/></lrm_resource>"#)
+        };
+        let started = r#"operation="start" op-status="0" rc-code="0""#;
+        let stopping = r#"operation="stop" op-status="-1" rc-code="193""#;
+        let stopped = r#"operation="stop" op-status="0" rc-code="0""#;
+        for (of_vip, of_application, expected) in [
+            (started, started, Stop::Outstanding),
+            (started, stopping, Stop::UnderWay),
+            (stopping, stopped, Stop::UnderWay),
+            (r#"operation="stop" op-status="0" rc-code="1""#, stopped, Stop::Outstanding),
+            (stopped, stopping, Stop::Done),
+        ] {
+            let here = [last("vip", of_vip), last("route", stopped), last("application", of_application)].concat();
+            let there = last("vip", stopped);
+            let cib = Cib::parse(&format!(
+                r#"<cib><configuration/><status><node_state uname="srv2">{there}</node_state>
+                <node_state uname="srv1">{here}</node_state></status></cib>"#
+            ));
+            let resources = ["route".to_owned(), "vip".to_owned()];
+            assert_eq!(stop_on(&cib.unwrap(), &"srv1".parse().unwrap(), &resources), expected, "{of_vip}");
+        }
     }
 }

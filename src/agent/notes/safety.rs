@@ -19,7 +19,6 @@
 //! | `deferred_start` | a monitor finds the demoted server down, and Pacemaker recovers it |
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -137,9 +136,9 @@ pub(crate) struct TransitionNotes {
 #[serde(default)]
 pub(crate) struct DeferredStart {
     /// The virtual addresses that have to leave first.
-    pub addresses: Vec<IpAddr>,
-    /// When they are waited for no longer.
-    pub until_ms: u64,
+    pub departure: Departure,
+    /// When a monitor first found them still here.
+    pub overdue_since_ms: Option<u64>,
     /// The standbys that its shutdown has waited for.
     pub has_all_wal: Vec<String>,
     /// It was the only primary, and was shut down cleanly.

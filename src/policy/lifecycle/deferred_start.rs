@@ -6,11 +6,14 @@
 //!
 //! | what comes next | the server is started |
 //! |---|---|
-//! | a monitor | once the addresses have left, or the time for their stops is over |
+//! | a monitor | once the addresses have left, or the time for their stops is over since the first monitor |
 //! | an election of this node | at once, since the addresses stay |
 //! | the first election of a standby that was sent all WAL | not yet: its files give its vote |
-//! | any other election, which may need its WAL | once the addresses have left, or after [`BRIEFLY`] |
+//! | any other election, which may need its WAL | once the addresses have left, unless their stops do not begin |
 //! | a stop | not at all |
+//!
+//! An action waits for the addresses only while Pacemaker stops something on this node. Their stops may have to wait
+//! for that very action: by a constraint, or because a busy Pacemaker runs one action at a time.
 
 use core::net::IpAddr;
 use std::time::Duration;
@@ -21,8 +24,7 @@ use crate::policy::address::{Part, ips};
 use crate::policy::overview::definition::Definition;
 use crate::types::{NodeName, Role};
 
-/// How long an action waits for the addresses if a promotion waits for that action. A busy Pacemaker may run their
-/// stops only after it.
+/// How long Pacemaker is given to begin the stops, by an action that has to start the server in any case.
 pub(crate) const BRIEFLY: Duration = Duration::from_secs(3);
 
 /// Which node the transition that demotes this one promotes.
@@ -38,6 +40,7 @@ pub(crate) enum Successor {
 #[serde(default)]
 pub(crate) struct Departure {
     pub(crate) addresses: Vec<IpAddr>,
+    pub(crate) resources: Vec<String>,
     /// The timeouts of their stops together. An address that is still there afterwards is unmanaged or blocked.
     pub(crate) seconds: u64,
 }
@@ -56,7 +59,18 @@ pub(crate) fn departure(definition: &Definition, mut parts: Vec<Part>, successor
     if addresses.is_empty() || !monitors_standbys {
         return None;
     }
-    Some(Departure { addresses, seconds: parts.iter().map(|part| part.stop.timeout.as_secs()).sum() })
+    let seconds = parts.iter().map(|part| part.stop.timeout.as_secs()).sum();
+    Some(Departure { addresses, resources: parts.into_iter().map(|part| part.id).collect(), seconds })
+}
+
+/// How far Pacemaker is with the stops of the addresses on this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    /// The node may still have the IP address: with a cloud's route, each node can carry it all the time.
+    Done,
+    /// It stops one of them, or another resource, which may have to stop first.
+    UnderWay,
+    Outstanding,
 }
 
 /// What an election needs of a server whose start was deferred.
@@ -64,7 +78,7 @@ pub(crate) fn departure(definition: &Definition, mut parts: Vec<Part>, successor
 pub(crate) enum Need {
     Nothing,
     StartAtOnce,
-    StartAfterBriefWait,
+    StartAfterDeparture,
 }
 
 /// `has_all_wal` names the standbys that the shutdown has waited for. An election `is_repeated` if one has failed.
@@ -73,7 +87,7 @@ pub(crate) fn need(own: &NodeName, candidate: &NodeName, has_all_wal: &[String],
         return Need::StartAtOnce;
     }
     let lacks_nothing = has_all_wal.iter().any(|name| *name == candidate.application_name());
-    if lacks_nothing && !is_repeated { Need::Nothing } else { Need::StartAfterBriefWait }
+    if lacks_nothing && !is_repeated { Need::Nothing } else { Need::StartAfterDeparture }
 }
 
 #[cfg(test)]
@@ -122,7 +136,7 @@ mod tests {
         };
         assert_eq!(need_of("srv1", false), Need::StartAtOnce);
         assert_eq!(need_of("srv2", false), Need::Nothing);
-        assert_eq!(need_of("srv2", true), Need::StartAfterBriefWait);
-        assert_eq!(need_of("srv3", false), Need::StartAfterBriefWait);
+        assert_eq!(need_of("srv2", true), Need::StartAfterDeparture);
+        assert_eq!(need_of("srv3", false), Need::StartAfterDeparture);
     }
 }

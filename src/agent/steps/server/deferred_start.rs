@@ -1,21 +1,24 @@
 //! Keeps a demoted server down until the virtual addresses have left its node, by the rules of
 //! [`crate::policy::lifecycle::deferred_start`].
 
-use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::relaunch::{self, Launching};
 use super::startup;
 use super::takeover::{self, Check};
 use crate::agent::context::Context;
 use crate::agent::notes::DeferredStart;
+use crate::agent::steps::election::unmonitored;
 use crate::agent::steps::follow;
 use crate::cluster::{self, cib::Cib};
 use crate::instance::process::processes;
 use crate::instance::{address, reconnection};
-use crate::policy::lifecycle::deferred_start::{BRIEFLY, Departure, Need, Successor, departure, need};
+use crate::policy::lifecycle::deferred_start::{BRIEFLY, Departure, Need, Stop, Successor, departure, need};
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{Failure, Timeline};
+
+/// How often Pacemaker is asked about the addresses' stops.
+const BETWEEN_QUERIES: Duration = Duration::from_secs(1);
 
 /// What a monitor has made of a deferred start.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,16 +50,16 @@ pub(crate) fn planned_departure(cx: &Context) -> Option<Departure> {
 
 /// For a demotion that has stopped the server: starts it as a standby, or leaves that to a later action.
 pub(crate) fn start_or_defer(cx: &Context, launching: Launching, has_all_wal: Vec<String>) -> Result<(), Failure> {
-    let Departure { mut addresses, seconds } = cx.notes.load().transition.departure.unwrap_or_default();
-    addresses.retain(|address| address::is_local(*address));
-    if addresses.is_empty() {
+    let mut departure = cx.notes.load().transition.departure.unwrap_or_default();
+    departure.addresses.retain(|address| address::is_local(*address));
+    if departure.addresses.is_empty() {
         return startup::launch_standby(cx, Check::Nothing, launching);
     }
     // Whoever starts it meanwhile gets no second primary.
     takeover::write_standby_signal(cx, Check::Nothing)?;
-    log::info!("the server stays down until {} has left this node", listed(&addresses));
-    let until_ms = ms_since_boot().saturating_add(seconds.saturating_mul(1000));
-    let deferred = DeferredStart { addresses, until_ms, has_all_wal, is_handed_over: launching.is_compared };
+    log::info!("the server stays down until {} has left this node", listed(&departure));
+    let deferred =
+        DeferredStart { departure, overdue_since_ms: None, has_all_wal, is_handed_over: launching.is_compared };
     cx.notes.change(|notes| notes.transition.deferred_start = Some(deferred));
     // Without the note, a monitor would take the stopped server for a failure.
     if is_pending(cx) { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) }
@@ -79,8 +82,9 @@ pub(crate) fn before_election(cx: &Context) {
     match verdict {
         Need::Nothing => return,
         Need::StartAtOnce => {}
-        Need::StartAfterBriefWait => wait_briefly(cx, &deferred.addresses),
+        Need::StartAfterDeparture => wait_before_needed_start(cx, &deferred.departure),
     }
+    unmonitored::disqualify_if_unmonitored(cx);
     if let Err(failure) = start(cx, &deferred) {
         log::warn!("the demoted server does not start: {failure}");
     }
@@ -90,15 +94,14 @@ pub(crate) fn before_election(cx: &Context) {
 /// and commits may need it. The address cannot start elsewhere before that anyway.
 pub(crate) fn after_promotion(cx: &Context) {
     let Some(deferred) = cx.notes.load().transition.deferred_start else { return };
-    let left = Duration::from_millis(deferred.until_ms.saturating_sub(ms_since_boot()));
-    await_departure(&deferred.addresses, cx.deadline().at_most(left.min(cx.deadline().remaining() * 9 / 10)));
+    await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() * 9 / 10);
 }
 
 /// For the start of a primary that Pacemaker has demoted and stopped, as it does with one that has failed.
 pub(crate) fn before_start(cx: &Context) {
     let Some(departure) = cx.notes.load().transition.departure else { return };
     if !cx.is_candidate() {
-        wait_briefly(cx, &departure.addresses);
+        wait_before_needed_start(cx, &departure);
     }
 }
 
@@ -109,12 +112,16 @@ pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
         cx.notes.change(|notes| notes.transition.deferred_start = None);
         return Ok(Progress::NotDeferred);
     }
-    let have_left = await_departure(&deferred.addresses, cx.deadline().at_most(cx.deadline().remaining() / 4));
+    unmonitored::disqualify_if_unmonitored(cx);
+    let have_left = await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() / 4);
     if !have_left {
-        if ms_since_boot() < deferred.until_ms {
+        let since = deferred.overdue_since_ms.unwrap_or_else(ms_since_boot);
+        if ms_since_boot().saturating_sub(since) / 1000 < deferred.departure.seconds {
+            let noted = DeferredStart { overdue_since_ms: Some(since), ..deferred };
+            cx.notes.change(|notes| notes.transition.deferred_start = Some(noted));
             return Ok(Progress::AddressIsHere);
         }
-        log::warn!("Pacemaker has not stopped {} on this node", listed(&deferred.addresses));
+        log::warn!("Pacemaker has not stopped {} on this node", listed(&deferred.departure));
     }
     start(cx, &deferred)?;
     // The other standbys have done this when they were notified of the promotion.
@@ -132,16 +139,25 @@ fn start(cx: &Context, deferred: &DeferredStart) -> Result<(), Failure> {
     startup::launch_standby(cx, Check::Nothing, launching)
 }
 
-fn wait_briefly(cx: &Context, addresses: &[IpAddr]) {
-    let have_left = await_departure(addresses, cx.deadline().at_most(BRIEFLY));
+fn wait_before_needed_start(cx: &Context, departure: &Departure) {
+    let have_left = await_departure(cx, departure, BRIEFLY, cx.deadline().remaining() / 2);
     if !have_left {
-        log::warn!("this node still has {}, but the election needs its server", listed(addresses));
+        log::warn!("this node still has {}, but the election needs its server", listed(departure));
     }
 }
 
-fn await_departure(addresses: &[IpAddr], deadline: Deadline) -> bool {
-    let mut pace = Pace::up_to(Duration::from_millis(20));
-    while addresses.iter().copied().any(address::is_local) {
+/// Returns whether the addresses have left. After `grace`, it goes on waiting only while a stop is under way.
+fn await_departure(cx: &Context, departure: &Departure, grace: Duration, limit: Duration) -> bool {
+    let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(20)), cx.deadline().at_most(limit));
+    let mut next_query = Instant::now() + grace;
+    while departure.addresses.iter().copied().any(address::is_local) {
+        if Instant::now() >= next_query {
+            match stop_here(cx, departure, deadline) {
+                Stop::Done => return true,
+                Stop::Outstanding => return false,
+                Stop::UnderWay => next_query = Instant::now() + BETWEEN_QUERIES,
+            }
+        }
         if !pace.step(deadline) {
             return false;
         }
@@ -149,6 +165,13 @@ fn await_departure(addresses: &[IpAddr], deadline: Deadline) -> bool {
     true
 }
 
-fn listed(addresses: &[IpAddr]) -> String {
-    addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+fn stop_here(cx: &Context, departure: &Departure, deadline: Deadline) -> Stop {
+    match (cx.node.name(), Cib::query(deadline)) {
+        (Ok(own), Ok(cib)) => cluster::address::stop_on(&cib, &own, &departure.resources),
+        _ => Stop::Outstanding,
+    }
+}
+
+fn listed(departure: &Departure) -> String {
+    departure.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -19,7 +19,7 @@ const ONE_AT_A_TIME: &str = "only one command runs at a time";
 const CONFIRMING: &str = "select count(*) from pg_stat_replication join pg_replication_slots on active_pid = pid \
     where sync_state = 'quorum'";
 
-/// The standbys connect to the demoted primary while it still has the address, and take their slots there.
+/// A standby that reached the demoted primary through the slow address would leave its slot in use there.
 pub(crate) fn switchover_and_back(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     lab.wait_for_slots()?;
