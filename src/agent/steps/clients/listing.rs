@@ -33,9 +33,10 @@ pub(crate) fn look_after(cx: &Context, role: Role) {
         Role::Primary => give_to_standbys(cx, &mut noted, deadline),
         Role::Standby => give_to_primary(cx, &mut noted, deadline),
     };
-    match result {
-        Ok(()) => cx.notes.change(|notes| notes.clients = noted),
-        Err(error) => cx.notes.warn_once(&format!("{error}; a failover may not wake the newest clients")),
+    // Also after an error, or each monitor would wait for the slow tool again.
+    cx.notes.change(|notes| notes.clients = noted);
+    if let Err(error) = result {
+        cx.notes.warn_once(&format!("{error}; a failover may not wake the newest clients"));
     }
 }
 
@@ -54,9 +55,13 @@ fn give_to_standbys(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -
     if established.is_empty() {
         return Ok(());
     }
+    let mut queried = Ok(());
     if now >= noted.query_due_ms {
-        read_addresses_and_nodes(cx, noted, deadline)?;
-        (noted.query_due_ms, noted.digest) = (now + BETWEEN_QUERIES_MS, None);
+        // If that fails, those of the last query will mostly do.
+        queried = read_addresses_and_nodes(cx, noted, deadline.at_most(deadline.remaining() * 2 / 3));
+        if queried.is_ok() {
+            (noted.query_due_ms, noted.digest) = (now + BETWEEN_QUERIES_MS, None);
+        }
     }
     let list = list_of(cx, established, &noted.addresses);
     let digest = Some(stable_hash(&list.to_string()));
@@ -65,7 +70,7 @@ fn give_to_standbys(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -
         cluster::connections::give_to(cx.cluster(), &noted.nodes, &list, deadline)?;
         noted.digest = digest;
     }
-    Ok(())
+    queried
 }
 
 fn read_addresses_and_nodes(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
