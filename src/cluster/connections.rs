@@ -28,10 +28,12 @@ pub(crate) fn give_to(
     attributes::set_on_each(cluster, &CONNECTIONS, Some(list), nodes, deadline).into_iter().collect()
 }
 
-/// A node that has just booted has no list, and takes another node's. It may be the last primary itself.
+/// A node that has just booted has no list, and may be the last primary itself. It takes those of all other nodes, since
+/// nothing tells which is the newest.
 pub(crate) fn given_to(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Connections, ClusterError> {
     if let Some(own) = attributes::value_of(cluster, &CONNECTIONS, node, deadline)? {
         return Ok(own);
     }
-    Ok(attributes::values(cluster, &CONNECTIONS, deadline)?.pop().map(|(_, list)| list).unwrap_or_default())
+    let lists = attributes::values(cluster, &CONNECTIONS, deadline)?;
+    Ok(Connections::merged(lists.into_iter().map(|(_, list)| list)))
 }

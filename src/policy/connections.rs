@@ -47,6 +47,17 @@ impl Connections {
         (list, left_out)
     }
 
+    /// All connections that any of the lists has.
+    pub(crate) fn merged(lists: impl IntoIterator<Item = Self>) -> Self {
+        let mut all = Self::default();
+        for (server, clients) in lists.into_iter().flat_map(|list| list.0) {
+            for (host, ports) in clients {
+                all.0.entry(server).or_default().entry(host).or_default().extend(ports);
+            }
+        }
+        all
+    }
+
     pub(crate) fn from_text(text: &str) -> Option<Self> {
         let (mut pairs, mut server) = (Vec::new(), None);
         for word in text.split_whitespace() {
@@ -95,6 +106,12 @@ mod tests {
     fn ports_are_written_as_differences() {
         let (list, _) = listed(3, |number| format!("192.0.2.7:{}", [40_008, 40_000, 40_002][usize::from(number)]));
         assert_eq!(list.to_string(), "@192.0.2.100:5432 192.0.2.7=40000,2,6");
+    }
+
+    #[test]
+    fn an_outdated_list_hides_no_newer_one() {
+        let list = |ports| Connections::from_text(&format!("@192.0.2.100:5432 192.0.2.7={ports}")).unwrap();
+        assert_eq!(Connections::merged([list("40000,2"), list("30000,10000")]), list("30000,10000,2"));
     }
 
     #[test]
