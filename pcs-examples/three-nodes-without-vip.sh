@@ -2,7 +2,7 @@
 # Three nodes without a virtual address, with pcs: for networks where an address cannot move, several sites for instance.
 # Run it as root on one node; every setting can be given in the environment.
 #
-# Clients name all nodes and ask for the one that takes writes (libpq from 10 on, JDBC: targetServerType=primary):
+# Clients name all nodes and ask for the one that takes writes (libpq from 12 on; others: pgbaton-applications(7)):
 #     host=srv1,srv2,srv3 target_session_attrs=read-write connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=5000
 # Standbys are told by the agent (follow=promoted): after a promotion their `primary_conninfo` gets the promoted node's
 # name as its host. Another address than the name is a node attribute: pcs node attribute srv1 pgbaton-pgsql-address=10.0.0.1
