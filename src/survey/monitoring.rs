@@ -81,10 +81,10 @@ fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Sess
         // Its clients have nowhere else to go, and Pacemaker's monitor decides whether it is more than slow. One that
         // answers every login with an error serves none of them.
         State::Silent { was: Role::Primary, why } if !processes::is_postmaster_suspended(instance) => {
-            match connect::connect(instance, deadline) {
-                Err(SqlError::Failing(_)) => Err(why),
-                Ok(_) | Err(_) => Ok((Role::Primary, Err(why))),
-            }
+            // Such an error comes at once. A second slow login would use up the time for the answer.
+            let is_failing =
+                !deadline.has_passed() && matches!(connect::connect(instance, deadline), Err(SqlError::Failing(_)));
+            if is_failing { Err(why) } else { Ok((Role::Primary, Err(why))) }
         }
         State::Absent(why) | State::Silent { why, .. } => Err(why),
         State::Starting => Err("the server is starting or recovering".to_owned()),

@@ -156,7 +156,6 @@ fn a_primary_that_was_promoted_or_started_by_hand_gets_no_clients() {
 }
 
 #[test]
-#[ignore = "long"]
 fn a_slow_login_costs_the_primary_no_clients() {
     let (node, _) = Cluster::new().replicating("srv1", &[]);
     adopt(&node);
