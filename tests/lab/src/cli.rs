@@ -11,6 +11,7 @@ use crate::cluster::node_shell::check_on;
 use crate::cluster::sites;
 use crate::error::Result;
 use crate::harness::{self, Lab};
+use crate::image::Root;
 use crate::lock::Lock;
 use crate::node::power_cut::Disks;
 use crate::plan::Plan;
@@ -134,11 +135,16 @@ pub(crate) enum Order {
     Down,
     /// Run a command as root in a throw-away system on top of the root image
     Sandbox {
+        /// The image
+        #[arg(long, value_enum, default_value = "nodes")]
+        root: Root,
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<String>,
     },
     #[command(hide = true)]
     SandboxInit {
+        #[arg(long, value_enum)]
+        root: Root,
         #[arg(last = true)]
         command: Vec<String>,
     },
@@ -211,8 +217,8 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
         Order::BenchAgent(args) => bench::measure_agent(&args)?,
         Order::BenchStub(args) => bench::become_agent(&args)?,
         Order::Down => down()?,
-        Order::Sandbox { command } => return sandbox::sandbox(&command),
-        Order::SandboxInit { command } => return sandbox::init(&command),
+        Order::Sandbox { root, command } => return sandbox::sandbox(root, &command),
+        Order::SandboxInit { root, command } => return sandbox::init(root, &command),
         Order::PowerSwitch => switch::serve()?,
         Order::NodeSyslog => node::syslog::serve(node::systemd::SYSLOG_SOCKET)?,
         Order::NodeBoot(boot) => return node::boot::boot(&boot.node, boot.services),

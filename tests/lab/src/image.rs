@@ -3,9 +3,11 @@
 use std::collections::hash_map::DefaultHasher;
 use std::fs;
 use std::hash::{Hash, Hasher};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+
+use clap::ValueEnum;
 
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::lock::Lock;
@@ -52,6 +54,23 @@ const PACKAGES: &[&str] = &[
     "systemd-sysv",
     "xinetd",
 ];
+/// The drivers, their pools, and a PgBouncer that keeps prepared statements.
+const APPLICATIONS: &[&str] = &[
+    "default-jdk-headless",
+    "iproute2",
+    "libhikaricp-java",
+    "libpostgresql-jdbc-java",
+    "libslf4j-java",
+    "node-pg",
+    "nodejs",
+    "pgbouncer",
+    "procps",
+    "python3-psycopg",
+    "python3-psycopg-pool",
+];
+const SUITE_OF_APPLICATIONS: &str = "trixie";
+/// Java's packages link their manual pages, which the image leaves out.
+const ROOM_FOR_LINKS: &str = "--essential-hook=mkdir -p \"$1/usr/share/man/man1\"";
 /// The nodes' data directories are made by the lab, not by the package.
 const NO_MAIN_CLUSTER: &str = "mkdir -p \"$1/etc/postgresql-common/createcluster.d\"; \
      echo 'create_main_cluster = false' > \"$1/etc/postgresql-common/createcluster.d/lab.conf\"";
@@ -76,26 +95,55 @@ const STAMP: &str = ".lab-image";
 const QUERY_LIMIT: Duration = Duration::from_secs(30);
 const REMOVE_LIMIT: Duration = Duration::from_secs(120);
 
-/// Makes the image unless a complete one is there.
-pub(crate) fn ensure(suite: &str) -> Result<()> {
-    let _lock = Lock::wait_for(&format!("image-{suite}"))?;
-    let image = paths::image(suite);
-    let stamp = stamp(suite);
-    if fs::read_to_string(image.join(STAMP)).is_ok_and(|there| there == stamp) {
-        return Ok(());
-    }
-    remove(&image)?;
-    build(suite, &image)?;
-    fs::write(image.join(STAMP), stamp).doing(|| format!("stamp {}", image.display()))
+/// Which image a sandbox has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Root {
+    Nodes,
+    Applications,
 }
 
-fn stamp(suite: &str) -> String {
+impl Root {
+    /// As `lab sandbox` takes it.
+    pub(crate) fn option(self) -> &'static str {
+        match self {
+            Root::Nodes => "--root=nodes",
+            Root::Applications => "--root=applications",
+        }
+    }
+}
+
+/// Makes the nodes' image unless a complete one is there.
+pub(crate) fn ensure(suite: &str) -> Result<()> {
+    let mut hooks = vec![REMOTE_DAEMON, HIDDEN_SBD, FENCE_SBD];
+    hooks.extend((suite == UNSTABLE).then_some(NEXT_POSTGRESQL));
+    ensure_named(suite, suite, PACKAGES, &hooks).map(drop)
+}
+
+/// The same for the applications' machines.
+pub(crate) fn of_applications() -> Result<PathBuf> {
+    ensure_named("applications", SUITE_OF_APPLICATIONS, APPLICATIONS, &[ROOM_FOR_LINKS])
+}
+
+fn ensure_named(name: &str, suite: &str, packages: &[&str], hooks: &[&str]) -> Result<PathBuf> {
+    let _lock = Lock::wait_for(&format!("image-{name}"))?;
+    let image = paths::image(name);
+    let stamp = stamp(suite, packages);
+    if fs::read_to_string(image.join(STAMP)).is_ok_and(|there| there == stamp) {
+        return Ok(image);
+    }
+    remove(&image)?;
+    build(suite, &image, packages, hooks)?;
+    fs::write(image.join(STAMP), stamp).doing(|| format!("stamp {}", image.display()))?;
+    Ok(image)
+}
+
+fn stamp(suite: &str, packages: &[&str]) -> String {
     let mut hasher = DefaultHasher::new();
-    (suite, PACKAGES, NO_MAIN_CLUSTER).hash(&mut hasher);
+    (suite, packages, NO_MAIN_CLUSTER).hash(&mut hasher);
     format!("{:016x}\n", hasher.finish())
 }
 
-fn build(suite: &str, image: &Path) -> Result<()> {
+fn build(suite: &str, image: &Path, packages: &[&str], hooks: &[&str]) -> Result<()> {
     println!("making the root image {} (once, about a minute) ...", image.display());
     let sources = sources(suite)?;
     let log = paths::lab().join("image.log");
@@ -108,9 +156,8 @@ fn build(suite: &str, image: &Path) -> Result<()> {
         .args(["man", "doc", "locale"].map(|dir| format!("--dpkgopt=path-exclude=/usr/share/{dir}/*")))
         .arg(format!("--dpkgopt=path-include=/usr/share/doc/{}*", package::NAME))
         .arg("--dpkgopt=force-unsafe-io")
-        .args([REMOTE_DAEMON, HIDDEN_SBD, FENCE_SBD])
-        .args((suite == UNSTABLE).then_some(NEXT_POSTGRESQL))
-        .arg(format!("--include={}", PACKAGES.join(",")))
+        .args(hooks)
+        .arg(format!("--include={}", packages.join(",")))
         .arg(format!("--essential-hook={NO_MAIN_CLUSTER}"))
         .arg(suite)
         .arg(image)

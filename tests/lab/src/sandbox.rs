@@ -14,6 +14,7 @@ use nix::unistd::{Pid, sethostname};
 
 use crate::cluster::build::refuse_ordinary_users;
 use crate::error::{Doing, Error, Result, unexpected};
+use crate::image::{self, Root};
 use crate::node::init::make_run_directories;
 use crate::node::{mounts, syslog};
 use crate::postgresql::Postgresql;
@@ -24,32 +25,33 @@ const STAGE: &str = "/run";
 const HOST_NAME: &str = "sandbox";
 
 /// The outer process: new namespaces, PID 1, and its exit code.
-pub(crate) fn sandbox(command: &[String]) -> Result<ExitCode> {
+pub(crate) fn sandbox(root: Root, command: &[String]) -> Result<ExitCode> {
     refuse_ordinary_users()?;
-    Postgresql::ensure(&plan::suite()?, None)?;
+    layers(root)?;
     let apart =
         CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC;
     unshare(apart).doing(|| "make the sandbox's namespaces".to_owned())?;
     let mut init = Command::new(paths::SELF);
-    init.arg("sandbox-init").arg("--").args(command);
+    init.args(["sandbox-init", root.option(), "--"]).args(command);
     let status = init.status().doing(|| "start the sandbox's PID 1".to_owned())?;
     exit_code(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)))
 }
 
 /// PID 1 of the sandbox; with its end everything else in there ends.
-pub(crate) fn init(command: &[String]) -> Result<ExitCode> {
+pub(crate) fn init(root: Root, command: &[String]) -> Result<ExitCode> {
     let Some((program, arguments)) = command.split_first() else {
         return unexpected("no command given: lab sandbox -- COMMAND");
     };
     // A test runner that is killed takes its sandbox along.
     set_pdeathsig(Signal::SIGKILL).doing(|| "tie the sandbox to its caller".to_owned())?;
     let directory = std::env::current_dir().doing(|| "find the current directory".to_owned())?;
-    let suite = plan::suite()?;
-    let postgresql = Postgresql::ensure(&suite, None)?;
-    build_root(&postgresql.layers(&suite), Path::new(program))?;
+    let postgresql = Postgresql::ensure(&plan::suite()?, None)?;
+    build_root(&layers(root)?, Path::new(program))?;
     sethostname(HOST_NAME).doing(|| format!("set host name '{HOST_NAME}'"))?;
     syslog::listen(Path::new("/var/log/syslog"))?;
-    make_run_directories()?;
+    if root == Root::Nodes {
+        make_run_directories()?;
+    }
     run::check(Command::new("ip").args(["link", "set", "lo", "up"]), std::time::Duration::from_secs(5))?;
     let child = Command::new(program)
         .args(arguments)
@@ -63,6 +65,16 @@ pub(crate) fn init(command: &[String]) -> Result<ExitCode> {
         .doing(|| format!("run `{program}` in the sandbox"))?;
     let pid = i32::try_from(child.id()).map_err(|_| Error::Unexpected(format!("process id {}", child.id())))?;
     wait_and_reap(Pid::from_raw(pid))
+}
+
+/// Makes those that are missing, which needs the machine's network.
+pub(crate) fn layers(root: Root) -> Result<Vec<PathBuf>> {
+    let suite = plan::suite()?;
+    let postgresql = Postgresql::ensure(&suite, None)?;
+    match root {
+        Root::Nodes => Ok(postgresql.layers(&suite)),
+        Root::Applications => Ok(vec![image::of_applications()?]),
+    }
 }
 
 fn build_root(layers: &[PathBuf], program: &Path) -> Result<()> {

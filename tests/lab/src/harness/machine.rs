@@ -1,7 +1,7 @@
 //! A program on a machine of its own in the clients' network. It starts in `packaging/examples`.
 
 use std::fs::{self, File};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, ChildStdout, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
@@ -9,8 +9,9 @@ use nix::sched::{CloneFlags, setns};
 
 use super::client::Ticket;
 use crate::error::{Doing, Result, unexpected};
+use crate::image::Root;
 use crate::plan::machine_address;
-use crate::{net, paths, run, switch, wait};
+use crate::{net, paths, run, sandbox, switch, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -23,9 +24,14 @@ pub(crate) struct Machine {
 
 impl Machine {
     pub(super) fn start(program: &[&str]) -> Result<Self> {
+        Self::start_in(Root::Nodes, program, Stdio::inherit())
+    }
+
+    pub(super) fn start_in(root: Root, program: &[&str], output: Stdio) -> Result<Self> {
+        sandbox::layers(root)?;
         let mut command = Command::new(paths::SELF);
         // Like a node, it needs a session of its own, or it shares its part of the cores with all of its clients.
-        command.args(["sandbox", "--", "setsid", "--wait"]).args(program);
+        command.args(["sandbox", root.option(), "--", "setsid", "--wait"]).args(program).stdout(output);
         command.current_dir(paths::repository().join("packaging/examples")).stdin(Stdio::null());
         let sandbox = command.spawn().doing(|| format!("start {program:?}"))?;
         let sequence = Ticket::draw().sequence;
@@ -35,6 +41,10 @@ impl Machine {
         switch::order(&format!("plug client{} {}", sequence % 1000, machine.sandbox.id()))?;
         machine.in_its_network(|| net::address_eth0(&machine.address))?;
         Ok(machine)
+    }
+
+    pub(super) fn take_output(&mut self) -> Option<ChildStdout> {
+        self.sandbox.stdout.take()
     }
 
     /// Signals the processes of that name on this machine.

@@ -1,12 +1,14 @@
 //! Debian's PgBouncer with the example's configuration, and clients that never reconnect.
 
 use std::fmt;
+use std::process::Stdio;
 use std::time::Duration;
 
 use super::Lab;
 use super::machine::Machine;
 use super::operator::assert_says;
 use crate::error::{Result, unexpected};
+use crate::image::Root;
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -45,13 +47,17 @@ impl Lab {
 
     /// The same for clients that do not run on a node.
     pub(crate) fn pgbouncer_machines(&self, additions: &[&str]) -> Result<Vec<Machine>> {
+        self.pgbouncer_machines_in(Root::Nodes, additions)
+    }
+
+    pub(super) fn pgbouncer_machines_in(&self, root: Root, additions: &[&str]) -> Result<Vec<Machine>> {
         for node in self.nodes() {
             self.run(&node, &["runuser", "-u", "postgres", "--", "sh", "-c", PASSWORD])?;
         }
         self.flush_disks();
         let mut all = Vec::new();
         for addition in additions {
-            let machine = Machine::start(&["sh", "-c", START, "pgbouncer", addition])?;
+            let machine = Machine::start_in(root, &["sh", "-c", START, "pgbouncer", addition], Stdio::inherit())?;
             let console = format!("host={} port=6432 dbname=pgbouncer user=pgbaton password=pooled", machine.address);
             wait::until_true("PgBouncer", LIMIT, || {
                 self.run_somewhere(&["psql", "-Xc", "SHOW VERSION", &console]).map(|_| true)
