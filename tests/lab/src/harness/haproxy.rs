@@ -10,6 +10,7 @@ use super::{Client, Lab};
 use crate::error::{Doing, Result};
 use crate::wait::{self, Seen};
 
+const XINETD: &str = include_str!("../../../../packaging/examples/xinetd.conf");
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// It runs until it is dropped.
@@ -23,6 +24,24 @@ impl Haproxy {
     pub(crate) fn start() -> Result<Self> {
         let machine = Machine::start(&["haproxy", "-q", "-db", "-f", "haproxy.cfg", "-f", "haproxy-agent-check.cfg"])?;
         Ok(Self { address: machine.address.clone(), machine })
+    }
+
+    /// Also starts the nodes' health checks. At first HAProxy takes every server to be up.
+    pub(super) fn before_pgbaton(lab: &Lab, primary: &str) -> Result<Machine> {
+        lab.nodes().iter().try_for_each(|node| start_xinetd(lab, node))?;
+        let proxy = Self::start()?;
+        proxy.wait_until("primary", "UP", &[primary.to_owned()])?;
+        proxy.wait_until("primary-by-agent", "UP", &[primary.to_owned()])?;
+        proxy.wait_until("standbys", "UP", &lab.standbys()?)?;
+        Ok(proxy.machine)
+    }
+
+    pub(super) fn before_patroni(primary: &str) -> Result<Machine> {
+        let machine =
+            Machine::start(&["haproxy", "-q", "-db", "-f", "../../tests/lab/definitions/patroni-haproxy.cfg"])?;
+        let proxy = Self { address: machine.address.clone(), machine };
+        proxy.wait_until("primary", "UP", &[primary.to_owned()])?;
+        Ok(proxy.machine)
     }
 
     /// A client that knows only this port of the proxy.
@@ -49,6 +68,11 @@ impl Haproxy {
             })
         })
     }
+}
+
+pub(crate) fn start_xinetd(lab: &Lab, node: &str) -> Result<()> {
+    lab.run(node, &["sh", "-c", r#"printf %s "$0" >/etc/xinetd.d/pgbaton; pgrep -x xinetd || xinetd"#, XINETD])
+        .map(drop)
 }
 
 fn statistics() -> std::io::Result<String> {

@@ -2,6 +2,7 @@
 
 mod activity;
 mod ambush;
+pub(crate) mod applications;
 mod ballast;
 mod changes;
 mod cib;
@@ -32,6 +33,7 @@ mod processes;
 pub(crate) mod proof;
 mod rejoin;
 mod replication;
+pub(crate) mod routes;
 mod session;
 pub(crate) mod sites;
 mod slots;

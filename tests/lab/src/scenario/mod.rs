@@ -3,6 +3,7 @@
 mod address_after_a_plan_given_up;
 mod agent_killed;
 mod ansible;
+mod applications;
 mod best_may_not_be_promoted;
 mod clone_interrupted_by_power_loss;
 mod cloud_address;
@@ -78,6 +79,7 @@ mod wrong_application_name;
 use crate::bench::contender::Contender;
 use crate::cluster::build::{PCS_EXAMPLE, Wish};
 use crate::error::Result;
+use crate::harness::routes::Route;
 use crate::harness::{self, Lab};
 use crate::node::power_cut::Disks;
 use crate::postgresql::{TWO_RELEASES, TWO_SERVERS};
@@ -158,6 +160,10 @@ const fn by_hand(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { example: Some(PCS_EXAMPLE), defaults: true, ..scenario(name, tell) }
 }
 
+const fn without_address(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { example: Some(three_nodes_without_vip::EXAMPLE), ..scenario(name, tell) }
+}
+
 const fn with_systemd(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { systemd: true, ..scenario(name, tell) }
 }
@@ -219,6 +225,7 @@ const SHORT: &[&str] = &[
     "sync_failover_without_cib_write",
     "sync_degraded_primary_lost",
     "sync_saved_configuration_pushed",
+    "libpq_client_does_not_hang",
     "restore_everything",
     "doctor_accepts_the_example",
     "sites_swap",
@@ -235,6 +242,7 @@ const REPETITIONS: &[Scenario] = &[
     scenario("sync_switchover_ten_times", sync::operating::switchovers::<10>),
     scenario("pgbouncer_twenty_switchovers", operator::pgbouncer::switchovers::<20>),
     scenario("pgbouncer_twenty_switchovers_with_sync", operator::pgbouncer::switchovers_with_sync::<20>),
+    scenario("drivers_thirty_times", applications::by_the_address::<20, 10>),
     scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
     scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),
     scenario("explain_predicts_4", operator::prediction::ten_losses::<4>),
@@ -246,6 +254,14 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("cold_start", cold_start::cold_start),
     scenario("switchover_and_back", switchover_and_back::switchover_and_back),
     scenario("doctor_accepts_what_create_makes", operator::doctor::doctor_accepts_what_create_makes),
+    scenario("libpq_client_does_not_hang", applications::libpq_client_does_not_hang),
+    scenario("address_stopped_after_the_promotion", applications::address_stopped_after_the_promotion),
+    scenario("slow_address_and_a_silent_standby", applications::slow_address_and_a_silent_standby),
+    scenario("drivers_by_the_address", applications::by_the_address::<2, 1>),
+    scenario("drivers_with_a_slow_address", applications::moved_by_pacemaker_with_a_slow_address),
+    scenario("drivers_through_pgbouncer", |lab| applications::through_pgbouncer(lab, Route::PgbouncerOfNodes)),
+    scenario("drivers_with_prepared_statements", |lab| applications::through_pgbouncer(lab, Route::CurrentPgbouncer)),
+    scenario("drivers_keep_long_statements", applications::settings_end_no_long_statement),
     scenario("address_after_a_plan_given_up", address_after_a_plan_given_up::address_after_a_plan_given_up),
     scenario("sigkill_of_the_primarys_processes", sigkill_of_the_primarys_processes::sigkill_of_the_primarys_processes),
     scenario("recovery_restarts_no_standby", sigkill_of_the_primarys_processes::recovery_restarts_no_standby),
@@ -631,6 +647,10 @@ pub(crate) const ALL: &[Scenario] = &[
         example: Some(three_nodes_without_vip::EXAMPLE),
         ..scenario("haproxy_follows", operator::monitoring::haproxy_follows)
     },
+    without_address("drivers_by_a_list_of_hosts", applications::by_a_list_of_hosts),
+    without_address("drivers_through_haproxy", applications::through_haproxy::<5000>),
+    without_address("drivers_through_haproxy_by_agent", applications::through_haproxy::<5002>),
+    without_address("drivers_read_through_haproxy", applications::reading_through_haproxy),
     Scenario {
         converts: Some(Contender::Paf),
         defaults: true,

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::error::unexpected;
 use crate::harness::Lab;
-use crate::harness::haproxy::Haproxy;
+use crate::harness::haproxy::{Haproxy, start_xinetd};
 use crate::scenario::Verdict;
 
-const XINETD: &str = include_str!("../../../../../packaging/examples/xinetd.conf");
 const BACKUP: &str = include_str!("../../../../../packaging/examples/pgbackrest-backup.sh");
 
 /// In a cluster without a virtual address: a standby that lags, a switchover, a restart, and a lost primary.
@@ -46,11 +45,6 @@ pub(crate) fn haproxy_follows(lab: &Lab) -> Verdict {
     lab.expect(&third, "pgbaton health primary --quorum && pgbaton metrics | promtool check metrics", &[0])?;
     client.stop()?.assert_nothing_lost()?;
     lab.assert_no_failures()
-}
-
-fn start_xinetd(lab: &Lab, node: &str) -> Verdict {
-    lab.run(node, &["sh", "-c", r#"printf %s "$0" >/etc/xinetd.d/pgbaton; pgrep -x xinetd || xinetd"#, XINETD])
-        .map(drop)
 }
 
 /// HAProxy comes to see the servers so, and connections through it reach exactly those.
