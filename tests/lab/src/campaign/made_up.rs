@@ -92,6 +92,7 @@ fn empty(survivor: &str) -> MadeUp {
         reads: Vec::new(),
         sights: Vec::new(),
         unwatched: Vec::new(),
+        hang: None,
         views: Vec::new(),
         promotions: Vec::new(),
         load_mb: 0,

@@ -57,6 +57,9 @@ pub(crate) struct Round {
     /// Where the watchers have failed, so that sights are missing.
     #[serde(default)]
     pub unwatched: Vec<String>,
+    /// Set if the client with libpq's defaults has got no answer from the healed cluster.
+    #[serde(default)]
+    pub hang: Option<Hang>,
     /// Under the agent's `sync`: what the cluster was like while a client was not served.
     #[serde(default)]
     pub views: Vec<View>,
@@ -71,6 +74,13 @@ pub(crate) struct Round {
     #[serde(default)]
     pub session: Session,
     pub aftermath: Aftermath,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Hang {
+    OnFirstConnection,
+    AfterReconnecting,
 }
 
 /// A fault as it was really made.

@@ -9,13 +9,15 @@ use super::fault::Fault;
 use super::healing;
 use super::load::Load;
 use super::neighbour::Neighbour;
-use super::record::{Micros, Round, Strike};
+use super::record::{Hang, Micros, Round, Strike};
 use super::views::Views;
 use super::watch::Watch;
 use super::{Clock, commands, promotions, strike};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
+use crate::harness::applications::Applications;
 use crate::harness::conditions::Condition;
+use crate::plan::PGBATON;
 
 /// Rows of each client before the first fault.
 const ROWS: usize = 50;
@@ -44,6 +46,8 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     let imposed = condition.as_ref().map(|(condition, node)| lab.impose(*condition, node)).transpose()?;
     let delay = condition.as_ref().map(|(condition, _)| condition.delay_of_address()).unwrap_or_default();
     let before = Before::note(lab)?;
+    let waiting = (lab.plan.has_address() && lab.plan.agent == PGBATON).then(|| lab.waiting_client()).transpose()?;
+    waiting.iter().for_each(Applications::let_connections_age);
     let began = clock.now();
     let clients = Clients::start(lab, clock, pgbouncer);
     let neighbour = Neighbour::start(lab, clock);
@@ -66,6 +70,7 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     let views = views.map(Views::stop).unwrap_or_default();
     let load_mb = load.stop();
     let ended = clock.now();
+    let hang = waiting.filter(|_| healing.healed_after.is_some()).and_then(|client| hang_of(&client));
     drop(imposed);
     refuse_lost_volume(lab, &before, small_volume.as_deref())?;
     let promotions = promotions::promotions(lab, before.timeline, ended, (&writes, &reads, &sights));
@@ -79,6 +84,7 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
         reads,
         sights,
         unwatched,
+        hang,
         views,
         promotions,
         load_mb,
@@ -87,6 +93,13 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
         aftermath,
     };
     Ok(Played { round, small_volume })
+}
+
+fn hang_of(client: &Applications) -> Option<Hang> {
+    if client.hanging().is_empty() {
+        return None;
+    }
+    Some(if client.errors().is_empty() { Hang::OnFirstConnection } else { Hang::AfterReconnecting })
 }
 
 fn strike_all(lab: &Lab, clock: Clock, faults: &[Fault]) -> Result<Vec<Strike>> {

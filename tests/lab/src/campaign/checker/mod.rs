@@ -12,7 +12,7 @@
 //! | unhealed | no full strength in time, or traces that no fault of the round explains |
 //! | destroyed | WAL beyond a fork that is neither on the survivor nor kept aside |
 //! | neighbour | the second database cluster on the same nodes has lost a row, or one of the two has something of the other |
-//! | hung | under the agent's `sync`: a commit that waited longer than promised |
+//! | hung | a client that gets no answer from the healed cluster; under the agent's `sync`, a commit that waited longer than promised |
 //! | refused | under the agent's `sync`: no primary for too long, while the instances that run cover the record |
 //! | vanished | under the agent's `sync`: a row that a client has read on the primary is gone |
 //! | untrue | a command's exit code is not what it has done |
@@ -28,6 +28,7 @@ mod destroyed;
 mod disturbed;
 mod doubled;
 mod explained;
+mod hanging_client;
 mod hung;
 mod invented;
 mod lost;
@@ -48,7 +49,7 @@ mod vanished;
 use self::case::Case;
 use super::record::{Campaign, Finding, Round};
 
-const RULES: [fn(&Case<'_>) -> Vec<Finding>; 16] = [
+const RULES: [fn(&Case<'_>) -> Vec<Finding>; 17] = [
     lost::findings,
     invented::findings,
     doubled::findings,
@@ -58,6 +59,7 @@ const RULES: [fn(&Case<'_>) -> Vec<Finding>; 16] = [
     unhealed::findings,
     destroyed::findings,
     neighbour::findings,
+    hanging_client::findings,
     hung::findings,
     refused::findings,
     vanished::findings,

@@ -268,6 +268,7 @@ fn blank(number: usize, began: Micros) -> Round {
         reads,
         sights,
         unwatched: Vec::new(),
+        hang: None,
         views,
         promotions,
         load_mb: 0,
