@@ -159,7 +159,7 @@ macro_rules! parameters {
             #[must_use]
             pub fn complaints(&self) -> Vec<Failure> {
                 let parsed = [$($(Result::<$parsed, _>::err(self.$name()),)?)*];
-                parsed.into_iter().flatten().chain(self.complaints_of_shared()).chain(self.complaints_of_paths()).collect()
+                parsed.into_iter().flatten().chain(self.further_complaints()).collect()
             }
 
             $($(

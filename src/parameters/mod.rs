@@ -4,6 +4,7 @@
 //! meta-data and `docs/parameters.md` are all made from it. To add a parameter, add an entry to
 //! `table.rs` and run `make docs`.
 
+mod complaints;
 mod endpoint;
 mod entry;
 mod parsers;

@@ -1,7 +1,5 @@
 //! The parsers that the entries of the table share, and the failure for a value that they reject.
 
-use std::fmt::Display;
-use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -29,17 +27,6 @@ pub(super) fn one_of<T: Copy>(words: &[(&str, T)]) -> impl Fn(&str) -> Option<T>
 
 fn means_the_same(word: &str, text: &str) -> bool {
     word.eq_ignore_ascii_case(text) || (is_true(word) && is_true(text)) || (is_false(word) && is_false(text))
-}
-
-/// The failure for a value whose parser has a reason of its own.
-pub(super) fn rejected(name: &str, why: impl Display) -> Failure {
-    Failure::new(ExitCode::Arguments, format!("parameter {name}: {why}"))
-}
-
-/// One failure for each of these paths that is given, and is relative.
-pub(super) fn relative_among<const COUNT: usize>(paths: [(&str, Option<PathBuf>); COUNT]) -> Vec<Failure> {
-    let relative = paths.into_iter().filter_map(|(name, path)| Some((name, path.filter(|it| it.is_relative())?)));
-    relative.map(|(name, path)| malformed(name, &path.to_string_lossy(), "an absolute path")).collect()
 }
 
 /// The failure for a malformed value. It shows only the start of the value, escaped.

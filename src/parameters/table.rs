@@ -3,18 +3,17 @@
 //! A parameter that accepts any text is a public field. One that can be malformed (`String => Type`) is kept as text and
 //! parsed by its accessor, so that a mistake in it fails only the actions that need it. [`Entry`] explains the keys.
 
-mod derived;
-
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::complaints;
 use super::endpoint::{Endpoint, endpoints, slot_name};
 use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
     Degraded, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SyncMethod, SyncMode, Transfer,
-    UseSlots,
+    UseSlots, stable_hash, start_option,
 };
 
 parameters! {
@@ -438,6 +437,63 @@ parameters! {
         long: "Deprecated. This was the template for `recovery.conf`, which PostgreSQL 12 and newer do not read. The \
             agent runs only with those versions, so `validate-all` and `start` fail when it is set.",
         deprecated: true,
+    }
+}
+
+impl Parameters {
+    /// The environment variables that pass the parameters on to the rejoin worker.
+    #[must_use]
+    pub fn variables(&self) -> Vec<(String, String)> {
+        let names = TABLE.iter().filter(|entry| entry.worker).map(|entry| entry.name);
+        names.filter_map(|name| Some((format!("OCF_RESKEY_{name}"), self.text(name)?))).collect()
+    }
+
+    /// The order in `request`, unless that is empty or malformed.
+    pub(crate) fn order(&self) -> Option<NodeOrder> {
+        NodeOrder::parse(&self.request)
+    }
+
+    /// The server's main configuration file.
+    pub(crate) fn config_file(&self) -> PathBuf {
+        self.given_config_file().unwrap_or_else(|| self.pgdata.join("postgresql.conf"))
+    }
+
+    pub(crate) fn allow_clone(&mut self) {
+        "clone".clone_into(&mut self.rejoin);
+    }
+
+    fn given_config_file(&self) -> Option<PathBuf> {
+        start_option(&self.start_opts, "config_file").map(PathBuf::from)
+    }
+
+    /// Of the parameters whose entries have no parser.
+    fn further_complaints(&self) -> Vec<Failure> {
+        let mut found = complaints::of_shared(&self.settings, &self.hba);
+        found.extend(complaints::of_paths(&self.bindir, &self.pgdata, self.datadir.clone(), self.given_config_file()));
+        found
+    }
+
+    /// Whether there are two sites. A malformed value counts, or a typing error would switch the guards off.
+    pub(crate) fn has_other_site(&self) -> bool {
+        !self.other_site.is_empty()
+    }
+
+    /// Whether any PgBouncer is named. A malformed value counts, so that a switchover is refused.
+    pub(crate) fn has_pgbouncer(&self) -> bool {
+        !self.pgbouncer.is_empty()
+    }
+
+    /// A number that changes with any reloadable parameter.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        let values = TABLE.iter().filter(|entry| entry.reloadable).filter_map(|entry| self.text(entry.name));
+        stable_hash(&values.collect::<Vec<_>>().join("\n"))
+    }
+
+    /// The data directory: `datadir` if it is set, otherwise `pgdata`.
+    #[must_use]
+    pub fn data_directory(&self) -> &Path {
+        self.datadir.as_deref().unwrap_or(&self.pgdata)
     }
 }
 
