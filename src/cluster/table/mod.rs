@@ -340,6 +340,14 @@ attributes! {
         effect: "It is not obeyed.",
     }
 
+    /// The clients that this node wakes when it gets a virtual address.
+    CONNECTIONS: Connections {
+        name: Suffix("connections"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "No client is woken.",
+    }
+
     /// The heartbeat of a primary whose server refuses the agent's login.
     BLIND: String {
         name: Suffix("blind"),
@@ -354,14 +362,6 @@ attributes! {
         place: Private,
         if_newer: Accepted,
         effect: "None: the value is not interpreted.",
-    }
-
-    /// The clients that this node wakes when it gets a virtual address.
-    CONNECTIONS: Connections {
-        name: Suffix("connections"),
-        place: Private,
-        if_newer: Ignored,
-        effect: "No client is woken.",
     }
 
     /// Present if the instance has run since its node joined.
