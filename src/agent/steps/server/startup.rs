@@ -15,7 +15,7 @@ use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{launch, progress, shutdown};
 use crate::instance::server::{loaded, observe};
 use crate::instance::wal::{first_segment, history_files};
-use crate::instance::{restore, upgrade};
+use crate::instance::{Session, restore, upgrade};
 use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
@@ -59,13 +59,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
             }
         }
         if step == Step::Done {
-            launched.server.iter().for_each(|_| configuration::note_started(cx));
-            rejoin::marker::forget_rejoin(cx);
-            cx.notes.change(|notes| notes.wal.flushed = None);
-            let as_configured =
-                launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
-            let unchecked = check == Check::Configuration && as_configured;
-            return if unchecked { checks::stop_if_misconfigured(cx, found.session.as_ref()) } else { Ok(()) };
+            return finish_launch(cx, check, &launched, found.session.as_ref());
         }
         let waits_for = take_step(cx, step, check, &mut launched)?;
         takeover::fail_if_unresponsive(cx, &found.state, &mut answered, check)?;
@@ -101,6 +95,15 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
             return Err(out_of_time(&cx.request, &waits_for));
         }
     }
+}
+
+fn finish_launch(cx: &Context, check: Check, launched: &Launching, session: Option<&Session>) -> Result<(), Failure> {
+    launched.server.iter().for_each(|_| configuration::note_started(cx));
+    rejoin::marker::forget_rejoin(cx);
+    cx.notes.change(|notes| notes.wal.flushed = None);
+    let as_configured = launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
+    let unchecked = check == Check::Configuration && as_configured;
+    if unchecked { checks::stop_if_misconfigured(cx, session) } else { Ok(()) }
 }
 
 fn defer_to_restore_or_upgrade(cx: &Context) -> Result<(), Failure> {
