@@ -1,6 +1,7 @@
 //! Starting, monitoring, reloading and stopping an instance, whatever state it is in.
 
 mod debug_log;
+mod deferred_start;
 mod degraded;
 mod exit_reasons;
 mod follow;

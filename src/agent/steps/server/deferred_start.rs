@@ -94,6 +94,8 @@ pub(crate) fn before_election(cx: &Context) {
 /// and commits may need it. The address cannot start elsewhere before that anyway.
 pub(crate) fn after_promotion(cx: &Context) {
     let Some(deferred) = cx.notes.load().transition.deferred_start else { return };
+    // Maintenance may begin before that monitor, and the new primary go on without this node.
+    unmonitored::note_monitored(cx);
     await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() * 9 / 10);
 }
 
