@@ -148,6 +148,8 @@ fn take_over(cx: &Context, old: Plan, primary: &Record, standby: Option<String>)
 /// The marker comes first: with it, a monitor that finds the server down starts it again instead of failing.
 fn set_to_work(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     marker::write(cx, plan)?;
+    // A demoted server that has yet to be started is now the worker's.
+    cx.notes.change(|notes| notes.transition.deferred_start = None);
     if processes::is_running(cx.instance()) {
         stopping::stop_for_restart(cx)?;
     }
