@@ -119,7 +119,10 @@ test-packages: packages
 dist test-dist cross: release-deps
 	$(IN_ROOT) $(PORTABLE) $@
 
-release-deps: has-cargo lab-deps
+release-deps: has-cargo lab-deps has-pip
+
+.PHONY: has-pip
+has-pip:
 	@python3 -m pip --version >/dev/null 2>&1 || { $(APT_INSTALL) python3-pip; }
 
 # Programs that the lab needs on the machine itself. None of them brings a service.
@@ -216,7 +219,7 @@ demo demo-sites:
 
 # EARLIER=COMMIT measures that version as well, or SYNC=on this one with sync=on; BENCH_OPTIONS are those of `lab bench`.
 EARLIER_TREE = $(TARGET)/lab/earlier
-bench: lab-ready $(if $(EARLIER),lab-earlier)
+bench: lab-ready has-pip $(if $(EARLIER),lab-earlier)
 	$(LAB) bench --install $(DEB) $(if $(EARLIER),--earlier $(EARLIER_TREE)/*.deb) $(if $(filter on,$(SYNC)),--sync) \
 		$(if $(GOALS),--goals) $(BENCH_OPTIONS)
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Measure;
 use super::contender::Contender;
+use super::drivers::{DEFAULTS, Sessions};
 use super::phases::Phase;
 use super::series::Series;
 use super::table::{PROFILES, Table};
@@ -21,8 +22,19 @@ const INK: &str = "#1f2328";
 /// None if no outage was measured.
 pub(super) fn outages(table: &Table) -> Option<String> {
     let mut chart = Chart::default();
-    chart.medians("Switchover", table, |contender| table.outages(contender, Measure::Switchover));
-    chart.medians("The primary's node loses power", table, |contender| table.outages(contender, Measure::NodeLoss));
+    let events = [("Switchover", Measure::Switchover), ("The primary's node loses power", Measure::NodeLoss)];
+    for (title, event) in events {
+        let seen = |contender| table.drivers(contender, event, DEFAULTS);
+        let note = |contender| match seen(contender) {
+            Some(&Sessions { hanging: hanging @ 1.., count, .. }) => format!("and {hanging} of {count} sessions hang"),
+            _ => String::new(),
+        };
+        let title = format!("{title}: the slowest session of real drivers");
+        chart.medians_with_notes(&title, table, |contender| Some(&seen(contender)?.slowest_ms), note);
+    }
+    for (title, event) in events {
+        chart.medians(&format!("{title}: an ideal client"), table, |contender| table.outages(contender, event));
+    }
     chart.medians("Of that, after fencing", table, |contender| table.parts(contender, Measure::NodeLoss));
     chart.finish("Time without writes. Bars are medians, lines are ranges. Each group has its own scale.")
 }
@@ -83,6 +95,16 @@ struct Chart {
 
 impl Chart {
     fn medians<'a>(&mut self, title: &str, table: &Table, read: impl Fn(Contender) -> Option<&'a Series>) {
+        self.medians_with_notes(title, table, read, |_| String::new());
+    }
+
+    fn medians_with_notes<'a>(
+        &mut self,
+        title: &str,
+        table: &Table,
+        read: impl Fn(Contender) -> Option<&'a Series>,
+        note: impl Fn(Contender) -> String,
+    ) {
         let rows: Vec<_> = table.agents.keys().filter_map(|contender| Some((*contender, read(*contender)?))).collect();
         let Some(longest) = rows.iter().map(|(_, series)| series.greatest()).reduce(f64::max) else { return };
         self.heading(title);
@@ -95,6 +117,11 @@ impl Chart {
             let range = format!("M{from:.1} {}v8m0 -4H{to:.1}m0 -4v8", self.y - 8.5);
             self.elements.push(format!(r#"<path d="{range}" fill="none" stroke="{INK}"/>"#));
             self.text(to + 8.0, "", &format!("{:.2} s", median / 1000.0));
+            let note = note(contender);
+            if !note.is_empty() {
+                self.y += LINE * 0.75;
+                self.text(LEFT, r#"font-size="11""#, &note);
+            }
         }
     }
 

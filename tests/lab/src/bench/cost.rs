@@ -16,7 +16,9 @@ use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
 use crate::paths;
 
-const RUNS: usize = 15;
+/// A minute of a primary's monitors, since some things are done once in each.
+const RUNS: usize = 30;
+const CONNECTIONS: usize = 500;
 const LIMIT: Duration = Duration::from_secs(300);
 /// Between two monitors of a primary: pgbaton's interval. An agent that does not ask the same each time is measured at the
 /// pace that it runs at.
@@ -72,8 +74,9 @@ impl Costs {
 
 /// Measures with Pacemaker's own monitors at rest: nothing else runs the agent meanwhile.
 pub(super) fn measure(stage: &mut Stage) -> Result<Costs> {
-    let lab = stage.lab()?;
+    let lab = lab_for_many_connections(stage)?;
     let (primary, standby) = (lab.primary()?, lab.a_standby()?);
+    let _clients = lab.idle_connections(CONNECTIONS)?;
     let maintenance = ["crm_attribute", "--type", "crm_config", "--name", "maintenance-mode"];
     lab.run_somewhere(&[&maintenance[..], &["--update", "true"]].concat())?;
     wait_until_idle(&primary)?;
@@ -86,6 +89,19 @@ pub(super) fn measure(stage: &mut Stage) -> Result<Costs> {
     let costs = costs();
     lab.run_somewhere(&[&maintenance[..], &["--delete"]].concat())?;
     costs
+}
+
+fn lab_for_many_connections(stage: &mut Stage) -> Result<Lab> {
+    let (lab, wanted) = (stage.lab()?, (CONNECTIONS + 100).to_string());
+    if lab.sql(&lab.primary()?, "show max_connections")? == wanted {
+        return Ok(lab);
+    }
+    lab.nodes().iter().try_for_each(|node| lab.configure(node, &format!("max_connections = {wanted}")))?;
+    lab.run_somewhere_within(&["pcs", "resource", "disable", "pgsql-clone", "--wait"], LIMIT)?;
+    stage.clear_up_after_shutdown(&lab)?;
+    lab.run_somewhere_within(&["pcs", "resource", "enable", "pgsql-clone"], LIMIT)?;
+    lab.wait_for_primary()?;
+    stage.lab()
 }
 
 fn cost(lab: &Lab, contender: Contender, node: &str, code: i32) -> Result<Cost> {

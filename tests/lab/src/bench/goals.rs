@@ -8,6 +8,7 @@ use super::Measure::{
 };
 use super::contender::Contender::{self, Floor, Paf, Patroni, Pgbaton, Shell, Synchronous};
 use super::cost::Costs;
+use super::drivers::{DEFAULTS, ROUTES};
 use super::table::Table;
 use super::upgrade::OUTAGE_RATIO;
 
@@ -48,7 +49,21 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let scaled = ratio(outage(Pgbaton, PgbenchLarge), outage(Pgbaton, PgbenchSmall));
     let command = ratio(outage(Pgbaton, Command), outage(Pgbaton, Switchover));
     let held = |contender| ratio(outage(contender, Pgbouncer), outage(contender, Command));
+    let slowest = |contender, event| table.drivers(contender, event, DEFAULTS)?.slowest_ms.median();
+    let of_patroni = |event| ratio(slowest(Pgbaton, event), slowest(Patroni, event));
+    let beyond_ideal = |event| {
+        ROUTES.map(|(route, _)| {
+            let seen = table.drivers(Pgbaton, event, route);
+            (seen.and_then(|it| Some((it.slowest_ms.median()? - it.ideal_ms.median()?) / 1000.0)), 2.0, route)
+        })
+    };
     vec![
+        all(
+            "Drivers against Patroni's",
+            [(of_patroni(Switchover), 0.6, "switchover"), (of_patroni(NodeLoss), 0.3, "lost node")],
+        ),
+        all("Seconds beyond the ideal client, in a switchover", beyond_ideal(Switchover)),
+        all("The same for a lost node", beyond_ideal(NodeLoss)),
         near_floor("Switchover", &|it| outage(it, Switchover)),
         near_floor("The same with 20 ms between the nodes", &|it| outage(it, DistantSwitchover)),
         all("Switchover with `sync=on`", [(switchover(Synchronous, Pgbaton), 1.2, "of `sync=off`")]),
@@ -77,7 +92,7 @@ pub(super) fn judge_others(table: &Table) -> Vec<Goal> {
     let minute = |contender| table.costs(contender)?.cpu_ms_per_minute(contender);
     let goals = [
         all("A monitor's CPU", [(monitor_cpu(table, Shell), 0.1, "of the shell agent")]),
-        all("CPU of a minute's monitors", [(ratio(minute(Pgbaton), minute(Paf)), 1.0, "of PAF")]),
+        all("CPU of a minute's monitors", [(ratio(minute(Pgbaton), minute(Paf)), 0.2, "of PAF")]),
         all("Cold start, after all nodes are online", [(ratio(cold(Pgbaton), cold(Paf)), 0.6, "of PAF")]),
     ];
     goals.into_iter().filter(|goal| goal.met.is_some()).collect()

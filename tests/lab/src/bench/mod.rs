@@ -4,6 +4,7 @@ mod chart;
 mod client;
 pub(crate) mod contender;
 mod cost;
+mod drivers;
 mod goals;
 mod in_node;
 mod logs;
@@ -81,6 +82,8 @@ pub(crate) enum Measure {
     ColdStart,
     Crash,
     NodeLoss,
+    Drivers,
+    Routes,
     Status,
     Move,
     // Before those that write much: a rewind copies all WAL files of its source.
@@ -102,7 +105,9 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
-    const OF_GOALS: [Self; 12] = [
+    const OF_GOALS: [Self; 14] = [
+        Self::Drivers,
+        Self::Routes,
         Self::Monitor,
         Self::Switchover,
         Self::Command,
@@ -136,6 +141,8 @@ impl Measure {
             Self::DistantSwitchover => "switchover of distant nodes",
             Self::DistantNodeLoss => "loss of a distant node",
             Self::WithoutAddress => "switchover without an address",
+            Self::Drivers => "drivers",
+            Self::Routes => "drivers with the manual's settings",
             Self::Status => "status",
             Self::Move => "move",
             Self::Rewind => "rewind",
@@ -163,6 +170,7 @@ impl Measure {
     fn applies_to(self, contender: Contender) -> bool {
         match contender {
             Contender::Pgbaton | Contender::Synchronous | Contender::Earlier => true,
+            Contender::Paf | Contender::Patroni if self == Self::Drivers => true,
             Contender::Paf | Contender::Shell => Self::OF_ALL_AGENTS.contains(&self),
             Contender::Floor => {
                 matches!(self, Self::Switchover | Self::NodeLoss | Self::SevenNodes) || self.setup() == Setup::Distant
@@ -228,6 +236,9 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
                 measure_in_turn(&mut stage, &mut versions, &[measure], rounds, &mut table)?;
             } else if Measure::VARIANTS.contains(&measure) {
                 measure_in_turn(&mut stage, &mut [(contender, install.as_deref())], &[measure], rounds, &mut table)?;
+            } else if matches!(measure, Measure::Drivers | Measure::Routes) {
+                stage.change_to(contender, install.as_deref())?;
+                drivers::measure(&mut stage, measure, (rounds, Measure::NodeLoss.rounds(contender, args)), &mut table)?;
             } else if measure == Measure::SiteSwap {
                 let round = |_: &mut Stage| sites::swap(&contender.wish(install.as_deref()), rounds);
                 let ratio = twice(&mut stage, measure, "", table.findings(contender), round);

@@ -38,6 +38,7 @@ pub(super) fn build(contender: Contender, wish: &Wish) -> Result<Lab> {
     lab.plan.nodes.retain(|node| node.name != ETCD);
 
     for node in lab.nodes() {
+        patroni::install_current(&lab, &node)?;
         let configuration = configuration(&lab, contender, &node, &etcd)?.to_string();
         lab.run(&node, &["bash", "-ec", CONFIGURE, CONFIGURATION, &configuration])?;
         lab.run(&node, &["bash", "-c", START, CONFIGURATION])?;

@@ -134,6 +134,14 @@ impl fmt::Display for Table {
         writeln!(f, "| median (min to max) | {} |", titles.join(" | "))?;
         writeln!(f, "|---|{}", "---|".repeat(titles.len()))?;
         ROWS.iter().try_for_each(|row| self.write_row(f, row))?;
+        writeln!(f, "\n| drivers, ms | slowest session | ideal client | sessions that hang |\n|---|---|---|---|")?;
+        for (contender, found) in &self.agents {
+            for (event, routes) in &found.drivers {
+                for (route, sessions) in routes {
+                    writeln!(f, "| {}, {}, {route} | {sessions} |", contender.title(), event.title())?;
+                }
+            }
+        }
         writeln!(f, "\n| median (min to max) | measured | baseline | ratio |\n|---|---|---|---|")?;
         self.outage_ratios().iter().chain(&self.ratios).try_for_each(|ratio| writeln!(f, "| {ratio} |"))?;
         PROFILES.iter().try_for_each(|(measure, title)| write_profile(f, title, &self.profiles(*measure)))?;

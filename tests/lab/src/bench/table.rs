@@ -9,10 +9,12 @@ use serde::{Deserialize, Serialize};
 use super::Measure;
 use super::contender::Contender;
 use super::cost::Costs;
+use super::drivers::Sessions;
 use super::phases::Phases;
 use super::series::{Outcome, Ratio, Series};
 use crate::cluster::node_shell::check_on;
 use crate::error::Error;
+use crate::harness::patroni;
 use crate::package;
 use crate::plan::Plan;
 
@@ -23,7 +25,7 @@ pub(super) const PROFILES: [(Measure, &str); 3] = [
     (Measure::NodeLoss, "Lost node, from fencing"),
 ];
 const PACKAGES: [&str; 7] =
-    ["corosync", "etcd-server", "pacemaker", "patroni", "postgresql", "resource-agents", "resource-agents-paf"];
+    ["corosync", "etcd-server", "haproxy", "pacemaker", "postgresql", "resource-agents", "resource-agents-paf"];
 
 /// Everything about one agent.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -31,6 +33,8 @@ const PACKAGES: [&str; 7] =
 pub(super) struct Findings {
     pub(super) costs: Option<Costs>,
     pub(super) outages_ms: BTreeMap<Measure, Series>,
+    /// By the event and the route.
+    pub(super) drivers: BTreeMap<Measure, BTreeMap<String, Sessions>>,
     /// After the fencing request, or after the cluster has formed.
     pub(super) parts_ms: BTreeMap<Measure, Series>,
     /// Until all standbys stream again.
@@ -95,6 +99,7 @@ impl Table {
         // A heading without versions is better than no table.
         let text = first.and_then(|node| check_on(&node, &ask).ok()).unwrap_or_default();
         self.versions = text.lines().map(str::to_owned).collect();
+        self.versions.extend((!text.is_empty()).then(|| format!("patroni {}", patroni::CURRENT)));
     }
 
     pub(super) fn costs(&self, contender: Contender) -> Option<&Costs> {
@@ -103,6 +108,10 @@ impl Table {
 
     pub(super) fn outages(&self, contender: Contender, measure: Measure) -> Option<&Series> {
         self.agents.get(&contender)?.outages_ms.get(&measure)
+    }
+
+    pub(super) fn drivers(&self, contender: Contender, event: Measure, route: &str) -> Option<&Sessions> {
+        self.agents.get(&contender)?.drivers.get(&event)?.get(route)
     }
 
     pub(super) fn parts(&self, contender: Contender, measure: Measure) -> Option<&Series> {

@@ -10,7 +10,9 @@ use postgres::{Client, Config, NoTls};
 
 use super::client::{Ticket, plug_in};
 use super::lab::Lab;
+use super::machine::Machine;
 use crate::error::{Error, Result, unexpected};
+use crate::plan::VIP;
 use crate::wait::{self, Seen};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
@@ -50,6 +52,19 @@ impl Lab {
         let ask = format!("select state from pg_stat_activity where pid = {backend} and query like 'do %'");
         wait::until_true("transaction that computes", BEGIN_LIMIT, || Ok(self.sql(node, &ask)? == "active"))?;
         Ok(LongTransaction { backend, client: ticket.number })
+    }
+
+    /// So many sessions at the virtual address, which do nothing until their machine is dropped.
+    pub(crate) fn idle_connections(&self, count: usize) -> Result<Machine> {
+        let pgbench = format!(
+            "echo '\\sleep 1000 s' >/tmp/idle; until {}/pgbench -n -f /tmp/idle -c {count} \
+             'host={VIP} user=client dbname=postgres sslmode=disable'; do sleep 0.2; done >/dev/null 2>&1",
+            self.plan.bindir().display()
+        );
+        let (machine, primary) = (Machine::start(&["sh", "-c", &pgbench])?, self.primary()?);
+        let sql = format!("select count(*) >= {count} from pg_stat_activity where client_addr = '{}'", machine.address);
+        wait::until_true("idle connections", 3 * BEGIN_LIMIT, || Ok(self.sql(&primary, &sql)? == "t"))?;
+        Ok(machine)
     }
 
     /// Takes every connection of the node's server, those that are reserved for the superuser included, and each that

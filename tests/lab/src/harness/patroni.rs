@@ -1,10 +1,42 @@
 //! What every Patroni in the lab needs.
 
+use std::process::Command;
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::Lab;
 use crate::cluster::created::PASSWORD;
-use crate::error::Result;
+use crate::cluster::node_shell::replace_on;
+use crate::error::{Error, Result};
+use crate::{paths, run};
+
+/// The version that comes from PyPI.
+pub(crate) const CURRENT: &str = "4.1.6";
+
+/// It uses the libraries of Debian's package, and comes before that in `PATH`.
+const INSTALL: &str = r#"python3 -m zipfile -e /tmp/patroni.whl /opt/patroni
+    program() {
+        printf '#!/usr/bin/python3\nimport sys\nsys.path.insert(0, "/opt/patroni")\nfrom patroni.%s import %s as main\n' $2 $3
+        printf 'if __name__ == "__main__":\n    sys.exit(main())\n'
+    } >/usr/local/bin/$1
+    program patroni __main__ main; program patronictl ctl ctl
+    chmod 755 /usr/local/bin/patroni*; python3 -m compileall -q /opt/patroni
+    patroni --version | grep -F "$0""#;
+
+pub(crate) fn install_current(lab: &Lab, node: &str) -> Result<()> {
+    let wheel = paths::lab().join(format!("patroni-{CURRENT}-py3-none-any.whl"));
+    if !wheel.exists() {
+        let mut pip = Command::new("python3");
+        pip.args(["-m", "pip", "download", "--no-deps", &format!("patroni=={CURRENT}"), "--dest"]).arg(paths::lab());
+        run::check(&mut pip, Duration::from_secs(120))
+            .map_err(|error| Error::Missing(format!("Patroni {CURRENT} needs pip and PyPI: {error}")))?;
+    }
+    replace_on(node, &wheel, "/tmp/patroni.whl")?;
+    lab.run(node, &["bash", "-ec", INSTALL, CURRENT])?;
+    lab.flush_disks();
+    Ok(())
+}
 
 /// Returns its host and port.
 pub(crate) fn start_etcd(lab: &Lab, node: &str) -> Result<String> {
