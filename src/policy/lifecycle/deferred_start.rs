@@ -7,6 +7,7 @@
 //! | what comes next | the server is started |
 //! |---|---|
 //! | a monitor | once the addresses have left, or the time for their stops is over since the first monitor |
+//! | the notification of a promotion, with `follow=promoted` | once the addresses have left |
 //! | an election of this node | at once, since the addresses stay |
 //! | the first election of a standby that was sent all WAL | not yet: its files give its vote |
 //! | any other election, which may need its WAL | once the addresses have left, unless their stops do not begin |

@@ -96,7 +96,16 @@ pub(crate) fn after_promotion(cx: &Context) {
     let Some(deferred) = cx.notes.load().transition.deferred_start else { return };
     // Maintenance may begin before that monitor, and the new primary go on without this node.
     unmonitored::note_monitored(cx);
-    await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() * 9 / 10);
+    let follows_by_name = follow::follows_promoted(cx);
+    let tenths = if follows_by_name { 5 } else { 9 };
+    let have_left = await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() * tenths / 10);
+    // It can stream without the address, whose start may keep a busy Pacemaker from any monitor for a minute.
+    if have_left && follows_by_name {
+        match start(cx, &deferred) {
+            Ok(()) => follow::after_promotion(cx),
+            Err(failure) => log::warn!("the demoted server does not start: {failure}"),
+        }
+    }
 }
 
 /// For the start of a primary that Pacemaker has demoted and stopped, as it does with one that has failed.
