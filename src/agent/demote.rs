@@ -7,7 +7,7 @@ use super::steps::election::final_position;
 use super::steps::primary::{disqualifications, publication};
 use super::steps::server::relaunch::{self, Launching};
 use super::steps::server::{deferred_start, stopping, takeover};
-use super::steps::{slots, sync};
+use super::steps::{archive, slots, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::{progress, shutdown};
 use crate::instance::server::observe;
@@ -26,7 +26,7 @@ use crate::types::{ExitCode, Failure};
 struct Withdrawing {
     /// Withdraws the hold on the slots.
     hold: Option<Running>,
-    /// Withdraw what was published about its WAL.
+    /// Withdraw what was published about its WAL, or bring it up to date for the successor.
     published: Vec<Running>,
 }
 
@@ -163,11 +163,12 @@ fn start_after(
     ending: Ending,
     launching: Launching,
     has_all_wal: Vec<String>,
-    withdrawing: Withdrawing,
+    mut withdrawing: Withdrawing,
 ) -> Outcome {
     if ending == Ending::Forced {
         log::warn!("demoted by force; the next election compares positions before promoting");
     }
+    withdrawing.published.extend(archive::begin_handing_over(cx));
     let left = final_position::record_checkpoint(cx, ending);
     let stays_down = cx.notes.load().transition.stop_planned == Some(true) && is_stopping_for_upgrade(cx.instance());
     let started = if stays_down { Ok(()) } else { deferred_start::start_or_defer(cx, launching, has_all_wal) };

@@ -11,7 +11,8 @@ use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
 use super::steps::server::{recovery, takeover, unarchived};
 use super::steps::{
-    archiving, clients, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
+    archive, archiving, clients, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync,
+    warnings,
 };
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
@@ -187,6 +188,7 @@ fn look_after_primary(cx: &Context, session: &Session) -> Result<Option<Conditio
     let condition = sync::upkeep::look_after(cx, session, condition);
     let published = cx.notes.load().published.timeline;
     candidacy::note_here(cx, Role::Primary, published.map(Timeline));
+    archive::look_after_primary(cx, session);
     slots::maintain(cx, Role::Primary, session);
     promotion_history::add_wait_for_address(cx);
     archiving::archive_past_partial(cx, session);

@@ -3,6 +3,7 @@
 
 pub(crate) mod absence;
 pub(crate) mod address;
+pub(crate) mod archive;
 pub mod change;
 pub mod condition;
 pub(crate) mod connections;

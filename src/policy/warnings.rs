@@ -5,6 +5,7 @@
 //! | Space | Less than [`space_threshold`] is free | A quarter more than that is free |
 //! | Inodes | Less than a tenth, and less than 100,000, are free | The same |
 //! | Archive | The oldest file has waited 3 minutes, or 65 s if archiving fails | It has waited less than 30 s |
+//! | Gap | A new primary lacks WAL that was not archived | The archive has it, or a base backup follows |
 //! | Slot | It is unused, and retains more than the server would keep anyway, or is that of a copy | It is used or gone |
 //! | Certificate, password | It ends within 14 days | It is renewed |
 //!
@@ -40,6 +41,9 @@ pub(crate) struct ServerReadings {
     /// Whether this server archives, or has WAL that it must archive.
     pub archives: bool,
     pub backlog: Option<Backlog>,
+    pub gap: Option<ArchiveGap>,
+    /// A file that the archive refuses because it has a part of it.
+    pub incomplete: Option<String>,
     pub certificates: Vec<Certificate>,
     pub not_loaded: Option<NotLoaded>,
     pub password: Option<Password>,
@@ -128,6 +132,13 @@ pub(crate) enum ArchiveCause {
     Slow,
     /// The agent fails to archive what this node wrote as a primary.
     SetAside,
+}
+
+/// The segments that neither the primary nor, as far as it knows, the archive has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ArchiveGap {
+    pub first: String,
+    pub last: String,
 }
 
 /// What is known of the server's archiver.
@@ -234,6 +245,9 @@ pub(crate) enum Holder {
 pub(crate) enum Warning {
     LowSpace(Shortage),
     ArchiveBehind(Backlog),
+    ArchiveGap(ArchiveGap),
+    /// With the name of the file.
+    ArchivedInPart(String),
     CertificateExpires(Certificate),
     CertificateNotLoaded(NotLoaded),
     PasswordExpires(Password),
@@ -323,6 +337,11 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     let was_behind = before.warnings.iter().any(|warning| matches!(warning, Warning::ArchiveBehind(_)));
     let mut warnings = Vec::new();
     warnings.extend(server.backlog.clone().filter(|it| is_behind(it, was_behind, now)).map(Warning::ArchiveBehind));
+    // Until the archiver is behind, another node may still be writing that file.
+    if !warnings.is_empty() {
+        warnings.extend(server.incomplete.clone().map(Warning::ArchivedInPart));
+    }
+    warnings.extend(server.gap.clone().map(Warning::ArchiveGap));
     warnings.extend(server.certificates.iter().filter(|it| is_near(it.ends)).cloned().map(Warning::CertificateExpires));
     warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));
     warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));

@@ -8,12 +8,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::safety::Postmaster;
+use crate::policy::archive::ArchiveMode;
+use crate::policy::archive::extent::Extent;
 use crate::policy::reachability::Unreached;
 use crate::policy::slots::keep_size::Limits;
 use crate::policy::standby_health::Progress;
-use crate::policy::warnings::CertificateMemory;
+use crate::policy::warnings::{ArchiveGap, CertificateMemory};
 use crate::sys::ms_since_boot;
-use crate::types::{Lsn, NodeName};
+use crate::types::{Lsn, NodeName, Timeline};
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = (Postmaster, u64);
@@ -390,6 +392,35 @@ pub(crate) struct KeepSizeNotes {
     pub is_reload_due: bool,
     /// The last attempt failed, which was logged.
     pub has_failed: bool,
+}
+
+/// What keeps the archive whole across a promotion; for `archive`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ArchivingNotes {
+    /// The load time of the server's configuration, for which the next two hold.
+    pub loaded_at: String,
+    pub mode: ArchiveMode,
+    pub segment: u64,
+    pub due_ms: u64,
+    /// The timeline on which this primary has taken over its predecessor's WAL.
+    pub inherited_on: Option<Timeline>,
+    pub published: Option<Extent>,
+    /// When `restore_command` is next asked for a refused file, after it has not delivered one.
+    pub refused_look_up_ms: u64,
+    /// A refused file of which the archive has only a part.
+    pub incomplete: Option<String>,
+    pub gap: Option<ArchiveGap>,
+    /// When it is next asked for the first segment of that.
+    pub gap_look_up_ms: u64,
+    /// Since when this standby streams while no other node publishes an extent.
+    pub unpublished_since_ms: Option<u64>,
+    /// The oldest WAL that this standby retains for the archive.
+    pub retained_from: Option<Lsn>,
+    /// How much it has replayed since then, in bytes.
+    pub retained: u64,
+    /// Up to where it has set copies of a gap's segments aside.
+    pub copied_until: Option<Lsn>,
 }
 
 /// The last sample of what may lead to an outage; for `warnings`.

@@ -15,8 +15,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub(super) use caches::{
-    ArchiveNote, ClientNotes, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote, Roster,
-    ScoreMemory, SlotNotes,
+    ArchiveNote, ArchivingNotes, ClientNotes, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote,
+    Roster, ScoreMemory, SlotNotes,
 };
 pub(super) use safety::{DeferredStart, NotStreamingNote, PromotionNote};
 
@@ -87,6 +87,7 @@ pub(super) struct Notes {
     pub slots: caches::SlotNotes,
     pub site: site::SiteNotes,
     pub keep_size: caches::KeepSizeNotes,
+    pub archiving: caches::ArchivingNotes,
     pub warnings: caches::WarningNotes,
 
     #[serde(flatten)]
@@ -106,6 +107,7 @@ impl Notes {
         self.wal.handed_to.clear();
         self.presence.established = false;
         self.keep_size.read_at = None;
+        self.archiving.due_ms = 0;
         self.next_start.digest = None;
         self.rejoin.cloned_behind = false;
         self.standby.followed_timeline = None;
@@ -120,6 +122,7 @@ impl Notes {
         self.warnings.published_ms = None;
         self.warnings.due_ms = 0;
         self.clients.query_due_ms = 0;
+        (self.archiving.published, self.archiving.due_ms) = (None, 0);
         (self.published.timeline, self.about.published) = (None, false);
         self.published.oldest = self.published.oldest.take().map(|_| String::new());
         (self.report.state_shown, self.slots.published) = (None, None);

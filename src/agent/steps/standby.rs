@@ -3,7 +3,7 @@
 use super::election::{candidacy, exclusion, final_position, lineage};
 use super::report::{self, CALL};
 use super::server::{overrides, unarchived};
-use super::{archiving, rejoin, standby_health, sync};
+use super::{archive, archiving, rejoin, standby_health, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
@@ -30,6 +30,9 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
         }
     }
     let streams = following.streams && !following.from_itself && course != Course::Abandoned;
+    if streams {
+        archive::look_after_standby(cx, session, &following);
+    }
     unarchived::look_after(cx, session, Role::Standby, streams);
     let mut condition = condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, course);
     if overrides::runs_without_archive(cx) {

@@ -32,7 +32,13 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let published = warnings::parse(&notes.text).unwrap_or_default();
     let deadline = time(cx);
     let report = match forewarning::read(cx.instance(), session, &mut notes.certificates, deadline) {
-        Ok(readings) => judge(&readings, &published, now().into()),
+        Ok(mut readings) => {
+            if let Some(server) = &mut readings.server {
+                let archiving = cx.notes.load().archiving;
+                (server.gap, server.incomplete) = (archiving.gap, archiving.incomplete);
+            }
+            judge(&readings, &published, now().into())
+        }
         Err(why) => {
             cx.notes.warn_once(&format!("the free space of the server's volumes is unknown: {why}"));
             published.clone()

@@ -19,6 +19,7 @@ use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
 use values::InModule;
 
+use crate::policy::archive::extent::Extent;
 use crate::policy::connections::Connections;
 use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
 use crate::policy::overview::drain::Drain;
@@ -119,6 +120,14 @@ attributes! {
         place: Private,
         if_newer: IgnoredWithWarning,
         effect: "No standby is cloned for being too far behind.",
+    }
+
+    /// What the archive has.
+    ARCHIVED: Extent {
+        name: Around("pgbaton_archived-", ""),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+        effect: "Standbys retain no WAL for the archive, and a new primary archives only its own.",
     }
 
     /// The WAL that each node needs.

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::row::Codec;
+use crate::policy::archive::extent::Extent;
 use crate::types::{Ballot, History, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
 
 macro_rules! as_displayed {
@@ -20,7 +21,7 @@ macro_rules! as_displayed {
     )*};
 }
 
-as_displayed!(Ballot, History, Hold, Lsn, Record, Score, String, Timeline);
+as_displayed!(Ballot, Extent, History, Hold, Lsn, Record, Score, String, Timeline);
 
 impl Codec for NodeOrder {
     fn parse(text: &str) -> Option<Self> {

@@ -65,6 +65,11 @@ pub fn terminate(instance: &Instance, pid: i32) {
     processes.send(pid, Signal::SIGCONT);
 }
 
+/// Sets the latch of a server process.
+pub(super) fn wake(instance: &Instance, pid: i32) {
+    of(instance).send(pid, Signal::SIGUSR1);
+}
+
 /// Makes the server read its configuration files, as `pg_reload_conf()` does for a role that may call it.
 pub fn reload(instance: &Instance) {
     if let Some(pid) = postmaster(instance) {

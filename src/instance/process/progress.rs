@@ -189,6 +189,11 @@ pub fn is_archiving(instance: &Instance) -> bool {
     titled(instance, &["archiver"]).into_iter().any(|pid| title(pid).contains("archiver archiving"))
 }
 
+/// Makes the archiver look for work, which it otherwise does when a segment is full, or after a minute (pgarch.c).
+pub(crate) fn wake_archiver(instance: &Instance) {
+    titled(instance, &["archiver"]).into_iter().for_each(|pid| processes::wake(instance, pid));
+}
+
 /// Makes the archiver finish its current file and start no other (`pgarch_ArchiverCopyLoop` in pgarch.c). A killed
 /// command may leave half a file in the archive and refuse that name later.
 pub fn terminate_archiver(instance: &Instance) {

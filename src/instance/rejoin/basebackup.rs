@@ -31,6 +31,7 @@ use crate::instance::files::io::sync_directory;
 use crate::instance::files::{control, layout, settings, signal_file, volume};
 use crate::instance::upgrade::link;
 use crate::instance::upgrade::marker::{Upgrade, awaits_database};
+use crate::instance::wal::archive_status::COPY_LABEL;
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::discard::{Disposal, disposal};
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
@@ -371,7 +372,7 @@ impl Clone<'_> {
         // With a slot it reports its flush position, which makes it a synchronous standby if
         // `synchronous_standby_names` has `*` (ReceiveXlogStream in receivelog.c): commits would be acknowledged by a
         // copy that may be discarded.
-        let program = program.arg("--no-slot").args(self.transfer()?.options());
+        let program = program.args(["--no-slot", "--label", COPY_LABEL]).args(self.transfer()?.options());
         let mut hold = Hold::begin(&self.source, self.instance, &self.owner, marker.ticket, self.lock);
         let program = program.args(places(marker, staging, spaces));
         let mut command = program.command();

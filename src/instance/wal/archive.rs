@@ -10,6 +10,7 @@ use crate::instance::Instance;
 use crate::instance::files::as_owner::AsOwnerError;
 use crate::instance::files::{control, settings};
 use crate::instance::process::environment;
+use crate::policy::archive::duplicates::Found;
 use crate::policy::rejoin::archive::archive_command_for;
 use crate::sys::{Deadline, Owner, Program, ProgramError};
 use crate::types::Position;
@@ -45,6 +46,27 @@ pub(in crate::instance) fn is_in_archive(instance: &Instance, owner: &Owner, nam
 pub(in crate::instance) fn probe(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
     const PROBE: &str = "pg_wal/pgbaton-probe";
     restore(instance, owner, (name, PROBE), &format!("rm {PROBE}"), longest)
+}
+
+/// Whether `restore_command` delivers this file, with as many bytes as it should have. Its contents may differ from
+/// this node's in what follows a switch of WAL.
+pub(crate) fn look_up(instance: &Instance, name: &str, size: u64, deadline: Deadline) -> Found {
+    const COPY: &str = "pg_wal/pgbaton-look-up";
+    let (Some(command), Ok(owner)) = (settings::read_one(instance, "restore_command", deadline), instance.owner())
+    else {
+        return Found::NoAnswer;
+    };
+    let command = archive_command_for(&command.replace("%r", name), COPY, name);
+    let command = format!("rm -f {COPY}; if (\n{command}\n) >&2; then stat -Lc %s {COPY}; fi; rm -f {COPY}");
+    // `timeout` takes 0 for no limit.
+    let seconds = format!("{:.2}", deadline.remaining().as_secs_f64().max(0.01));
+    let limit = Deadline::after(deadline.remaining() + Duration::from_millis(500));
+    match as_server_would(instance, &owner, &command, &seconds).run(limit).map(|said| said.trim().parse::<u64>()) {
+        Ok(Ok(bytes)) if bytes < size => Found::Incomplete,
+        Ok(Ok(_)) => Found::Whole,
+        Ok(Err(_)) => Found::Nothing,
+        Err(_) => Found::NoAnswer,
+    }
 }
 
 /// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.

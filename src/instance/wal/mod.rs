@@ -1,6 +1,7 @@
 //! The WAL on disk.
 
 pub mod archive;
+pub(crate) mod archive_status;
 pub(crate) mod backlog;
 pub(crate) mod commits;
 pub mod end;

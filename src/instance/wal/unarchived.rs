@@ -13,7 +13,8 @@ use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::archive::as_server_would;
+use super::archive::{as_server_would, look_up};
+use super::archive_status::{self, Files, Wal};
 use super::history_files::is_placeholder;
 use super::segments::{file_names, is_written, parse_segment_name};
 use crate::instance::Instance;
@@ -23,6 +24,8 @@ use crate::instance::files::io::{
 };
 use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
+use crate::policy::archive::duplicates::Found;
+use crate::policy::archive::extent::WalFile;
 use crate::policy::rejoin::archive::archive_command_for;
 use crate::sys::{Deadline, ProgramError};
 
@@ -103,8 +106,12 @@ pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result
     let is_standby = || signal_file::has_standby_signal(instance) && !marker_path(instance.data_directory()).exists();
     let archive_all = || {
         drop_shared(&pg_wal).map_err(|e| e.to_string())?;
-        let (command, mut failures) = (archive_command(instance)?, Vec::new());
+        release_archived(&pg_wal).map_err(|e| e.to_string())?;
         let mut names = names(&aside).map_err(|e| e.to_string())?;
+        if names.is_empty() {
+            return Ok(());
+        }
+        let (command, mut failures) = (archive_command(instance)?, Vec::new());
         // An archive that refuses some files may accept others, so those with the fewest failures come first.
         names.sort_by_cached_key(|name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
         for name in names.iter().take_while(|_| is_standby()) {
@@ -130,13 +137,52 @@ pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result
 fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Result<(), String> {
     let owner = instance.owner().map_err(|e| e.to_string())?;
     let command = archive_command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
-    match as_server_would(instance, &owner, &command, LONGEST).run(Deadline::after(DAY)) {
-        Ok(_) => release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
+    let failure = match as_server_would(instance, &owner, &command, LONGEST).run(Deadline::after(DAY)) {
+        Ok(_) => None,
         Err(ProgramError::Failed { status, message, .. }) => {
-            Err(format!("archive_command fails with {name} ({status}): {message}"))
+            Some(format!("archive_command fails with {name} ({status}): {message}"))
         }
-        Err(error) => Err(format!("archive_command fails with {name}: {error}")),
+        Err(error) => Some(format!("archive_command fails with {name}: {error}")),
+    };
+    if let Some(failure) = failure {
+        let size = fs::metadata(pg_wal.join(ASIDE).join(name)).map_err(|e| format!("{name}: {e}"))?.len();
+        match look_up(instance, name, size, Deadline::after(PAUSE)) {
+            Found::Whole => {}
+            Found::Incomplete => return Err(format!("{failure}; the archive's copy is incomplete: remove that")),
+            Found::Nothing | Found::NoAnswer => return Err(failure),
+        }
     }
+    release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}"))
+}
+
+/// Releases the files that a later primary has archived in this one's place.
+fn release_archived(pg_wal: &Path) -> io::Result<()> {
+    let Some(extent) = archive_status::read_extent(pg_wal)? else { return Ok(()) };
+    for name in names(&pg_wal.join(ASIDE))? {
+        let size = fs::metadata(pg_wal.join(ASIDE).join(&name))?.len();
+        if archive_status::parse(&name, size).is_some_and(|file| extent.has(file)) {
+            release(pg_wal, &name)?;
+        }
+    }
+    Ok(())
+}
+
+/// Sets a copy of a running standby's segment aside, to be archived like a former primary's.
+pub(crate) fn copy_aside(wal: &Wal<'_>, file: WalFile, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let work = move |files: &Files| {
+        let (name, aside) = (files.name(file), files.pg_wal.join(ASIDE));
+        let copy = files.pg_wal.join("pgbaton-copy");
+        fs::copy(files.pg_wal.join(&name), &copy)?;
+        // The server renames a segment before it writes other WAL into it.
+        if !files.has(file) {
+            return remove_file(&copy);
+        }
+        fs::File::open(&copy)?.sync_all()?;
+        create_directories(&aside.join(STATUS))?;
+        fs::rename(&copy, aside.join(&name))?;
+        make_status(&aside, &name)
+    };
+    wal.run(work, deadline)
 }
 
 fn archive_command(instance: &Instance) -> Result<String, String> {

@@ -22,6 +22,7 @@ use crate::instance::files::control;
 use crate::instance::files::layout::{entries, is_name};
 use crate::instance::installation::{self, Paths};
 use crate::instance::prepared::tls_directory;
+use crate::instance::wal::archive_status::COPY_LABEL;
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::{SLOT_BOUND, copying_slot, joining_slot, setting_line, without_lines};
 use crate::sys::{is_mount_point, now};
@@ -308,6 +309,7 @@ impl Plan<'_> {
         let backup = self.server.call("pg_basebackup").args(source.options()).args(["-d", session.expose()]);
         let backup =
             backup.args(["--checkpoint=fast", "--progress", "--no-manifest", "--slot", slot, "-D"]).arg(&unfinished);
+        let backup = backup.args(["--label", COPY_LABEL]);
         let backup = backup.args(self.wish.waldir.map(|it| format!("--waldir={}", it.display())));
         let backup = backup.args(self.wish.fetching.transfer().options());
         let instead = Backup { runner, source, primary: &self.primary, server: &self.server, waldir: self.wish.waldir };

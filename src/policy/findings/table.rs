@@ -184,6 +184,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
     issue("scheduled", changes::scheduled, "no scheduled command that has failed or cannot run"),
     // Warnings before an outage.
+    issue("archive-gap", warnings::archive_gaps, "an archive that no failover has left a gap in"),
     issue("archive-behind", warnings::archive, "no WAL that waits long for the archive"),
     issue("slot-retains", warnings::slots, "no unused slot that retains WAL"),
     issue("low-space", warnings::space, "free space and inodes for the data, the WAL and the tablespaces"),

@@ -9,7 +9,8 @@ use super::sheet::{Checked, Finding, Grade, Sheet};
 use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::setup::configuration::joining_slot;
 use crate::policy::warnings::{
-    ArchiveCause, Backlog, Holder, Lack, NotLoadedCause, Purpose, Report, Shortage, SlotUse, Warning, is_much,
+    ArchiveCause, ArchiveGap, Backlog, Holder, Lack, NotLoadedCause, Purpose, Report, Shortage, SlotUse, Warning,
+    is_much,
 };
 use crate::types::{Moment, NodeName, for_shell, listed, quoted, size, span};
 
@@ -44,10 +45,30 @@ pub(super) fn archive(facts: &Facts, sheet: &mut Sheet) -> Checked {
         };
         let waited = span(facts.overview.at.since(Moment(backlog.since)));
         let Backlog { oldest, bytes, .. } = backlog;
-        let effect =
-            if backlog.cause == ArchiveCause::SetAside { "the archive has a gap" } else { "the volume will fill up" };
+        let is_aside = backlog.cause == ArchiveCause::SetAside;
+        let effect = if is_aside { "the archive may have a gap" } else { "the volume will fill up" };
         let cause = format!("{cause}: {} of WAL waits, {oldest} for {waited}; {effect}", size(*bytes));
         sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
+    }
+    Ok(())
+}
+
+pub(super) fn archive_gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        if let Warning::ArchiveGap(ArchiveGap { first, last }) = warning {
+            let cause = format!(
+                "the archive may lack the segments {first} to {last}, which a former primary did not archive and \
+                 {node} does not have; no restore would get past them; take a new base backup on the primary"
+            );
+            sheet.warn(cause).see("man pgbaton-backups");
+        } else if let Warning::ArchivedInPart(name) = warning {
+            let cause = format!(
+                "the archive has only a part of {name}, and refuses the whole file from {node}; no restore would get \
+                 past it; move that part out of the archive"
+            );
+            sheet.warn(cause).see("man pgbaton-backups");
+        }
     }
     Ok(())
 }

@@ -9,6 +9,7 @@
 //! | uses slots, or has a `wal_keep_size` of the administrator's | nothing on the agent's account |
 //! | any other | the usual size: `max_wal_size`, at least 1 GB |
 //! | is a primary, and another node lacks an eighth of that | eight times the usual size, until all have caught up |
+//! | is a standby, and the archive lacks half of that | the same, until it lacks less than a quarter |
 //!
 //! It never keeps more than `max_slot_wal_keep_size`, and takes a quarter of the space that the server does not need for
 //! `max_wal_size`. A change costs a reload, so a size stays until it is off by a factor of two.
@@ -53,6 +54,19 @@ pub(crate) fn need(seen: &mut BTreeMap<String, u64>, followers: &[String], close
     *seen = followers.iter().map(|node| (node.clone(), last(node))).collect();
     let lags = seen.iter().filter(|(node, _)| !close.contains(node)).map(|(_, at)| end.saturating_sub(*at));
     lags.max().map_or(Need::Met, Need::Behind)
+}
+
+/// What a standby that keeps `present` bytes is needed for, when so many are `unarchived`. A former primary may be the
+/// only source of WAL until it `streams` itself.
+pub(crate) fn need_of_standby(limits: Limits, present: u64, unarchived: u64, streams: impl FnOnce() -> bool) -> Need {
+    let keeps_more = present > limits.usual();
+    if unarchived > limits.usual() / if keeps_more { 4 } else { 2 } {
+        Need::Behind(unarchived)
+    } else if keeps_more && !streams() {
+        Need::Behind(0)
+    } else {
+        Need::Met
+    }
 }
 
 /// The bytes to keep instead of the `present` ones. `in_wal` measures `pg_wal`, and is called only if `free` is little.
@@ -113,5 +127,19 @@ mod tests {
         assert_eq!(need(&mut seen, &all, &all[..1], 30), Need::Behind(20));
         assert_eq!(need(&mut seen, &all, &all[1..], 35), Need::Behind(5));
         assert_eq!(need(&mut seen, &all[1..], &all[1..], 90), Need::Met);
+    }
+
+    #[test]
+    fn a_standby_keeps_more_while_the_archive_lags() {
+        for (present, unarchived, streams, expected) in [
+            (1024, 300, true, 1024),
+            (1024, 600, true, 8192),
+            (8192, 300, true, 8192),
+            (8192, 200, true, 1024),
+            (8192, 0, false, 8192),
+        ] {
+            let need = need_of_standby(DEFAULTS, present << 20, unarchived << 20, || streams);
+            assert_eq!(size(DEFAULTS, need, present << 20, 1 << 40, || 0) >> 20, expected, "{present} {unarchived}");
+        }
     }
 }

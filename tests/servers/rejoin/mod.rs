@@ -3,6 +3,7 @@
 mod adverse_conditions;
 mod empty_data_directory;
 mod from_backup;
+mod inherited_wal;
 mod kept_data;
 mod rewind_and_clone;
 mod tablespaces;

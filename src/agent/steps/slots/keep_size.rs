@@ -7,7 +7,7 @@ use crate::instance::files::keep_size::{self, NAME};
 use crate::instance::files::volume;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots};
-use crate::policy::slots::keep_size::{Limits, Need, need, size};
+use crate::policy::slots::keep_size::{Limits, Need, need, need_of_standby, size};
 use crate::policy::slots::plan::{BOUNDED_FROM, is_used};
 use crate::policy::slots::view::own_slots;
 use crate::survey::node::ONE_LOOK;
@@ -34,13 +34,11 @@ pub(crate) fn maintain(cx: &Context, session: &Session) -> Option<Session> {
     adjusted.ok().flatten()
 }
 
-/// A former primary may be the only source of WAL until it streams itself.
 fn track_need(cx: &Context, limits: Limits, notes: &mut KeepSizeNotes, streams: impl FnOnce() -> bool) -> Need {
     let seen = cx.notes.load();
     let Some((_, end)) = seen.wal.flushed else {
         notes.caught_up_at.clear();
-        let waits = notes.size > limits.usual() && !streams();
-        return if waits { Need::Behind(0) } else { Need::Met };
+        return need_of_standby(limits, notes.size, seen.archiving.retained, streams);
     };
     let own = cx.node.name().map(|own| own.to_string()).unwrap_or_default();
     let others: Vec<_> = seen.scoring.followers.into_iter().filter(|node| *node != own).collect();

@@ -40,6 +40,8 @@ pub(super) struct Keeper<'a> {
     /// The other site has a slot, like a node that never leaves.
     pub(super) has_other_site: bool,
     pub(super) standby_site: Option<&'a StandbySite>,
+    /// The oldest WAL that this standby retains for the archive.
+    pub(super) unarchived: Option<Lsn>,
 }
 
 /// The facts that do not come from the server.

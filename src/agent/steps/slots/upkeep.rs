@@ -10,6 +10,7 @@ use crate::agent::notes::{SlotNotes, time_since};
 use crate::cluster::wal_retention;
 use crate::instance::server::slots;
 use crate::instance::{Session, SqlError};
+use crate::policy::archive::retention::hold_back;
 use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers};
 use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
@@ -60,6 +61,7 @@ fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut Slo
         notes: std::mem::take(notes),
         has_other_site: cx.has_other_site(),
         standby_site: cx.standby_site(),
+        unarchived: cx.notes.load().archiving.retained_from,
     };
     let for_subscribers = cx.request.parameters.failover_slots().unwrap_or(keeper.facts.names_are_kept);
     let result = serve_subscribers(&mut keeper, role, used && for_subscribers && cx.standby_site().is_none())
@@ -216,7 +218,10 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let around = surroundings(keeper, Role::Standby, somebody_is_away);
     let look = word.as_ref().zip(replayed_before);
     let look = look.map(|(hold, replayed_before)| Look { hold, replayed_before });
-    let steps = planned(&View { look, ..view_in(keeper, &around, Role::Standby) });
+    let mut steps = planned(&View { look, ..view_in(keeper, &around, Role::Standby) });
+    if let Some(unarchived) = keeper.unarchived {
+        steps = hold_back(steps, &keeper.facts.slots, unarchived);
+    }
     orders::take(keeper, steps).map(drop)
 }
 

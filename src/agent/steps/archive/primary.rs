@@ -1,0 +1,114 @@
+//! The primary takes over its predecessor's unarchived WAL, and publishes the extent of the archive.
+
+use std::time::Duration;
+
+use super::{PAUSE_MS, Round, duplicates};
+use crate::agent::context::Context;
+use crate::cluster::wal_retention;
+use crate::instance::process::progress;
+use crate::instance::server::archiver;
+use crate::instance::wal::archive_status::Wal;
+use crate::instance::wal::{archive, timelines};
+use crate::policy::archive::duplicates::{Found, Mark};
+use crate::policy::archive::extent::{Extent, Inheritance, inherit, segments};
+use crate::policy::warnings::ArchiveGap;
+use crate::sys::{Running, ms_since_boot};
+use crate::types::{Failure, History, Lsn, Position, Timeline};
+
+pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
+    let Some(timeline) = round.cx.notes.load().published.timeline.map(Timeline) else { return Ok(()) };
+    let is_new = round.notes.inherited_on != Some(timeline);
+    if !is_new && !round.is_due() {
+        return Ok(());
+    }
+    round.pause();
+    let history = timelines::lineage_of(round.cx.instance(), timeline).map_err(Failure::of)?;
+    let stored = round.wal.extent(round.deadline).map_err(Failure::of)?;
+    let known = match stored {
+        Some(stored) if is_new => Some(take_over(round, stored, &history)?),
+        stored => stored,
+    };
+
+    // In this order: a segment that is completed in between is among those that wait.
+    let end = archiver::flushed(round.session, round.deadline).map_err(Failure::of)?;
+    let waiting = round.wal.waiting(round.deadline).map_err(Failure::of)?;
+    let files: Vec<_> = waiting.iter().map(|it| it.file).collect();
+    let reached = Position { timeline, end: Lsn(end.segment_at(round.wal.segment()) * round.wal.segment()) };
+    let extent = known.map_or_else(|| Extent::first(&files, reached), |known| known.advanced(&files, reached));
+    let extent = narrow_gap(round, extent, &history)?;
+    if stored != Some(extent) {
+        round.wal.store_extent(Some(extent), round.deadline).map_err(Failure::of)?;
+    }
+    (round.notes.inherited_on, round.notes.retained_from, round.notes.retained) = (Some(timeline), None, 0);
+    note_gap(round, extent, &history);
+    if round.notes.published != Some(extent) {
+        round.publish(Some(extent))?;
+    }
+    duplicates::look_after(round, &waiting, timeline)
+}
+
+/// Hands the predecessor's WAL to the archiver. One that was demoted has published more than this node has stored.
+fn take_over(round: &mut Round<'_>, stored: Extent, history: &History) -> Result<Extent, Failure> {
+    let published = wal_retention::read_extents(round.cx.cluster(), round.deadline).unwrap_or_default();
+    let earlier = published.into_iter().map(|(_, it)| it).filter(|it| it.until.timeline < history.last().timeline);
+    let known = earlier.chain([stored]).max_by_key(|extent| extent.until).unwrap_or(stored);
+    let Inheritance { extent, to_archive } = inherit(known, history, round.wal.segment(), |file| round.wal.has(file));
+    if let [first, ..] = to_archive[..] {
+        let marks = to_archive.iter().map(|file| (*file, Mark::Offered)).collect();
+        round.wal.mark(marks, round.deadline).map_err(Failure::of)?;
+        progress::wake_archiver(round.cx.instance());
+        let (number, first) = (to_archive.len(), round.wal.name(first));
+        log::info!("archiving {number} WAL files from {first} on, which the last primary may not have archived");
+    }
+    Ok(extent)
+}
+
+/// Another node may have archived the segments that this one lacks, and a new base backup does not need them.
+fn narrow_gap(round: &mut Round<'_>, mut extent: Extent, history: &History) -> Result<Extent, Failure> {
+    let Some(gap) = extent.gap else { return Ok(extent) };
+    if let Some(start) = round.wal.start_of_last_backup(round.deadline).map_err(Failure::of)? {
+        extent = extent.after_backup(start);
+    }
+    if extent.gap.is_none() || ms_since_boot() < round.notes.gap_look_up_ms {
+        return Ok(extent);
+    }
+    round.notes.gap_look_up_ms = ms_since_boot() + 6 * PAUSE_MS;
+    let (size, deadline) = (round.wal.segment(), round.deadline.at_most(round.deadline.remaining() / 2));
+    for file in segments(history, gap, extent.from.end, size) {
+        let found = archive::look_up(round.cx.instance(), &round.wal.name(file), size, deadline);
+        let (Found::Whole, Some(begin)) = (found, file.begin()) else { break };
+        extent = extent.with_gap_from(Lsn(begin.0 + size));
+        round.notes.gap_look_up_ms = 0;
+    }
+    Ok(extent)
+}
+
+fn note_gap(round: &mut Round<'_>, extent: Extent, history: &History) {
+    let missing = |gap| segments(history, gap, extent.from.end, round.wal.segment());
+    let ends = extent.gap.and_then(|gap| missing(gap).next().zip(missing(gap).last()));
+    let gap = ends.map(|(first, last)| ArchiveGap { first: round.wal.name(first), last: round.wal.name(last) });
+    match (&round.notes.gap, &gap) {
+        (None, Some(ArchiveGap { first, last })) => log::warn!(
+            "the archive may lack the segments {first} to {last}, which this node does not have; take a base backup"
+        ),
+        (Some(_), None) => log::info!("the archive has no gap any more, or a base backup begins after it"),
+        (None, None) | (Some(_), Some(_)) => {}
+    }
+    round.notes.gap = gap;
+}
+
+/// After the shutdown of a demotion, which archives one more segment: starts publishing the final extent, so that the
+/// successor archives nothing twice.
+pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
+    let notes = cx.notes.load();
+    let (extent, timeline) = (notes.archiving.published?, notes.archiving.inherited_on?);
+    if notes.published.timeline != Some(timeline.0) {
+        return None;
+    }
+    let wal = Wal::of(cx.instance(), notes.archiving.segment);
+    let deadline = cx.deadline().at_most(Duration::from_millis(200));
+    let end = wal.end_of_archived(timeline, deadline).ok()??;
+    let waiting: Vec<_> = wal.waiting(deadline).ok()?.iter().map(|it| it.file).collect();
+    let extent = extent.advanced(&waiting, Position { timeline, end });
+    wal_retention::begin_publishing_extent(cx.cluster(), Some(&extent)).ok()
+}

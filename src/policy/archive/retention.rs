@@ -1,0 +1,64 @@
+//! How does a standby retain the WAL that its primary has not archived?
+//!
+//! | the standby | retains it |
+//! |---|---|
+//! | has slots | by one of them, which is not advanced past that WAL; the bounds of any slot apply |
+//! | has none | by the `wal_keep_size` that a primary has for a node that is behind |
+
+use crate::policy::slots::plan::Step;
+use crate::policy::slots::view::own_slots;
+use crate::types::{Lsn, Slot};
+
+/// Keeps the steps from releasing the WAL from `unarchived` on.
+///
+/// The newest slot that still has all of it is held back, since an older one may be an absent node's and be invalidated
+/// first. If none has, the oldest keeps what it can.
+pub(crate) fn hold_back(steps: Vec<Step>, slots: &[Slot], unarchived: Lsn) -> Vec<Step> {
+    let valid = own_slots(slots).into_iter().filter(|own| !own.slot.lost && own.slot.user.is_none());
+    let positions: Vec<_> = valid.filter_map(|own| Some((own.slot.restart?, own.name))).collect();
+    let with_all = positions.iter().filter(|(restart, _)| *restart <= unarchived).max();
+    let Some((restart, held)) = with_all.or(positions.iter().min()) else { return steps };
+    let limit = |step| match step {
+        Step::Advance(name, to) if name == *held => {
+            (unarchived > *restart).then(|| Step::Advance(name, to.min(unarchived)))
+        }
+        other => Some(other),
+    };
+    steps.into_iter().filter_map(limit).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::SlotName;
+
+    /// Where slots at these positions are once all were to advance to 90.
+    fn after(positions: [u64; 2], unarchived: u64) -> [u64; 2] {
+        let names = ["srv1", "srv3"].map(|node| SlotName::of(&node.parse().unwrap()));
+        let slots = [0, 1].map(|index| Slot {
+            name: names[index].to_string(),
+            lasting_physical: true,
+            user: None,
+            restart: Some(Lsn(positions[index])),
+            lost: false,
+            idled_out: false,
+            holds_rows: false,
+            revoked: false,
+        });
+        let steps = names.iter().map(|name| Step::Advance(name.clone(), Lsn(90))).collect();
+        let mut moved = positions;
+        for step in hold_back(steps, &slots, Lsn(unarchived)) {
+            let Step::Advance(name, to) = step else { panic!("{step}") };
+            moved[usize::from(name == names[1])] = to.0;
+        }
+        moved
+    }
+
+    #[test]
+    fn one_slot_stays_with_the_unarchived_wal() {
+        assert_eq!(after([10, 20], 95), [90, 90]);
+        assert_eq!(after([10, 20], 30), [90, 30]);
+        assert_eq!(after([30, 50], 30), [30, 90]);
+        assert_eq!(after([50, 40], 30), [90, 40]);
+    }
+}
