@@ -23,6 +23,7 @@ mod outage;
 mod promotions;
 mod record;
 mod report;
+mod restore;
 mod round;
 mod run;
 mod sequences;

@@ -11,10 +11,10 @@ use clap::{Args, ValueEnum};
 use super::fault::{Fault, Kind};
 use super::files::{self, Files};
 use super::outage::outage_ms;
-use super::record::{Campaign, Finding, Round, Run};
+use super::record::{Campaign, Finding, Round, Run, Verdict};
 use super::report::Summary;
 use super::round::{self, Played, Script};
-use super::{Clock, checker, commands, conditions, draw, load, sequences};
+use super::{Clock, checker, commands, conditions, draw, load, restore, sequences};
 use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
@@ -308,7 +308,23 @@ impl Runner {
                 return unexpected(format!("{fruitless} rounds in a row without a fault"));
             }
         }
+        self.try_backup()
+    }
+
+    /// A cluster that has not healed is a finding already. One whose restore has failed is not used again.
+    fn try_backup(&mut self) -> Result<()> {
+        let Some(lab) = self.lab.clone().filter(|_| self.has_archive()) else { return Ok(()) };
+        let Some(text) = restore::try_backup(&lab)? else { return Ok(()) };
+        let round = self.campaign.rounds.last().map_or(0, |round| round.number);
+        self.findings.push(Finding { round, verdict: Verdict::Lost, text });
+        let dir = self.files.keep(&lab, &self.campaign, round, &self.findings)?;
+        println!("    evidence: {}", dir.display());
+        self.lab = None;
         Ok(())
+    }
+
+    fn has_archive(&self) -> bool {
+        self.wish.profile.archive_mode().is_some() && self.campaign.agent == Agent::Pgbaton.name()
     }
 
     /// All that is drawn for each round that was asked for, with its number.
@@ -355,6 +371,11 @@ impl Runner {
 
     /// The lab at full strength. Between rounds nobody puts a hand to it, unless the round before left it broken.
     fn lab(&mut self, number: usize, has_pgbouncer: bool) -> Result<Lab> {
+        let mut needs_backup = self.lab.is_none();
+        if !needs_backup && restore::is_archive_large()? {
+            self.try_backup()?;
+            needs_backup = true;
+        }
         let lab = match self.lab.take() {
             Some(lab) => lab,
             None => {
@@ -369,7 +390,9 @@ impl Runner {
             lab.sql(&lab.primary()?, "truncate lab.rows")?;
         }
         lab.constrain()?;
-        lab.trim_archive()?;
+        if needs_backup && self.wish.profile.archive_mode().is_some() {
+            restore::back_up(&lab)?;
+        }
         self.lab = Some(lab.clone());
         Ok(lab)
     }
@@ -408,7 +431,7 @@ impl Runner {
     /// Checks the whole, and writes everything.
     fn conclude(&mut self) -> Result<()> {
         self.files.finish(&self.campaign)?;
-        self.findings = checker::check(&self.campaign);
+        self.findings.extend(checker::check(&self.campaign));
         files::write_report(&self.files.dir, &Summary::of(&self.campaign, &self.findings))?;
         for finding in &self.findings {
             println!("FOUND   round {}, {:?}: {}", finding.round, finding.verdict, finding.text);

@@ -528,6 +528,8 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("restore_twice", operator::backups::restore_twice, Version::AtLeast("13")),
     spoiling("restore_called_off", operator::backups::restore_called_off, Version::AtLeast("13")),
     spoiling("restore_at_a_terminal", operator::backups::restore_at_a_terminal, Version::AtLeast("13")),
+    spoiling("archive_is_whole_with_pgbackrest", operator::archive::with_pgbackrest, Version::AtLeast("13")),
+    spoiling("archive_is_whole_with_cp", operator::archive::with_cp, Version::AtLeast("13")),
     spoiling("restore_everything", operator::restores::everything, Version::AtLeast("13")),
     spoiling("restore_after_a_restore", operator::restores::after_a_restore, Version::AtLeast("13")),
     spoiling("restore_with_barman", operator::restores::with_barman, Version::AtLeast("13")),

@@ -2,6 +2,7 @@
 
 pub(super) mod accept_loss;
 pub(super) mod access;
+pub(super) mod archive;
 pub(super) mod backups;
 pub(super) mod bad_input;
 pub(super) mod broken;
