@@ -20,7 +20,7 @@ use super::files::{as_owner, settings};
 use super::{Instance, unit};
 use crate::parameters::Parameters;
 use crate::sys::{Deadline, Owner, Program, read_as, replace_atomically, write_new};
-use crate::types::for_shell;
+use crate::types::{for_shell, given_settings};
 
 const DEBIAN: &str = "/etc/postgresql";
 const SUSE: &str = "/usr/lib/postgresql";
@@ -115,7 +115,8 @@ pub(crate) fn instances(installed: &[Paths]) -> Vec<Paths> {
     let of_debian = |version: &Paths, directory: PathBuf| {
         let asked = Paths { config: directory.join(CONFIG), data: directory, ..version.clone() };
         let data = settings::read_one(&asked.instance(), "data_directory", Deadline::after(PATIENCE))?;
-        Some(Paths { data: data.into(), ..asked })
+        let config = last_config_file(Path::new(&data)).unwrap_or(asked.config.clone());
+        Some(Paths { data: data.into(), config, ..asked })
     };
     let of = |version: &Paths| match version.debian_name() {
         Some(_) => {
@@ -139,12 +140,29 @@ pub(crate) fn find(installed: &[Paths], data: Option<&Path>) -> Result<Paths, St
     let major = data.and_then(major_in);
     match (known.pop(), data) {
         (Some(paths), _) => Ok(paths),
-        (None, Some(data)) => with_programs(installed, major, data, &data.join(CONFIG)),
+        (None, Some(data)) => {
+            with_programs(installed, major, data, &last_config_file(data).unwrap_or(data.join(CONFIG)))
+        }
         (None, None) => {
             let newest = installed.last().ok_or_else(|| not_installed(None))?;
             with_programs(installed, major_in(&newest.data).or(Some(newest.major)), &newest.data, &newest.config)
         }
     }
+}
+
+/// The file that the server in this directory has read at its last start. Patroni keeps one in the data directory,
+/// whatever Debian's `/etc/postgresql` says about that.
+fn last_config_file(data: &Path) -> Option<PathBuf> {
+    config_file_in(&read_small(&data.join("postmaster.opts")).ok()?).filter(|file| file.is_absolute() && file.exists())
+}
+
+/// By the command line in `postmaster.opts`, which puts each argument in double quotes and escapes nothing.
+fn config_file_in(options: &str) -> Option<PathBuf> {
+    let (_, arguments) = options.trim_end().strip_suffix('"')?.split_once(" \"")?;
+    let arguments: Vec<_> = arguments.split("\" \"").map(str::to_owned).collect();
+    let given = given_settings(&arguments).into_iter().rfind(|(name, _)| name == "config_file");
+    let directory = arguments.iter().rposition(|it| it == "-D").and_then(|at| arguments.get(at + 1));
+    given.map(|(_, file)| file.into()).or(directory.map(|it| Path::new(it).join(CONFIG)))
 }
 
 fn major_in(data: &Path) -> Option<u32> {
@@ -192,9 +210,17 @@ impl Paths {
         self.config.strip_prefix(format!("{DEBIAN}/{}", self.major)).ok()?.parent()?.to_str()
     }
 
+    /// Debian's directory for an instance with this data, if the server reads its configuration elsewhere.
+    pub(crate) fn unused_configuration(&self) -> Option<PathBuf> {
+        let name = self.data.strip_prefix(format!("/var/lib/postgresql/{}", self.major)).ok()?;
+        let directory = Path::new(DEBIAN).join(self.major.to_string()).join(name);
+        (self.debian_name().is_none() && directory.join(CONFIG).exists()).then_some(directory)
+    }
+
     /// The package's unit that would start it.
     pub(crate) fn unit(&self) -> Option<String> {
-        match self.debian_name() {
+        let unused = self.unused_configuration();
+        match self.debian_name().or(unused.as_ref().and_then(|it| it.file_name()?.to_str())) {
             Some(name) => Some(format!("postgresql@{}-{name}.service", self.major)),
             None => rpm_units(self.major).into_iter().find(|it| data_of(it) == self.data).map(|(name, _)| name),
         }
@@ -235,4 +261,21 @@ pub(crate) fn write(instance: &Instance, path: &Path, most: u32, bytes: Vec<u8>)
     };
     let written = as_owner::run(instance, work, Deadline::after(PATIENCE));
     written.map_err(|error| format!("the user postgres cannot write {}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_configuration_is_where_the_last_start_had_it() {
+        for (arguments, expected) in [
+            (r#" "-D" "/data" "--config-file=/data/own.conf" "--port=5432""#, Some("/data/own.conf")),
+            (r#" "-D" "/data" "-c" "config_file=/etc/a b/postgresql.conf""#, Some("/etc/a b/postgresql.conf")),
+            (r#" "-D" "/data""#, Some("/data/postgresql.conf")),
+            ("", None),
+        ] {
+            assert_eq!(config_file_in(&format!("/usr/bin/postgres{arguments}\n")), expected.map(PathBuf::from));
+        }
+    }
 }

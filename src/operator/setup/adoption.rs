@@ -40,7 +40,7 @@ pub(super) struct Found {
 
 /// The settings that [`Found`] has.
 pub(super) fn names() -> Vec<&'static str> {
-    NEEDS.iter().map(|need| need.name).chain(["ssl", "ssl_cert_file", "data_directory"]).collect()
+    NEEDS.iter().map(|need| need.name).chain(["ssl", "ssl_cert_file", "data_directory", "config_file"]).collect()
 }
 
 impl Found {
@@ -63,6 +63,13 @@ impl Found {
         if Path::new(data).canonicalize().ok() != server.paths.data.canonicalize().ok() {
             let meant = server.paths.data.display();
             return Err(refused(format!("the server that answers has its data in {data}, not {meant}; give --pgdata")));
+        }
+        let config = values.get("config_file").map_or("", String::as_str);
+        if Path::new(config).canonicalize().ok() != server.paths.config.canonicalize().ok() {
+            let meant = server.paths.config.display();
+            return Err(refused(format!(
+                "the server reads {config}, not {meant}; restart it with -D {data} -c config_file={config}"
+            )));
         }
         let is_ours = server.query(&format!(
             "SELECT shobj_description(oid, 'pg_authid') IS NOT DISTINCT FROM 'pgbaton' FROM pg_roles WHERE rolname = '{role}'"
