@@ -92,6 +92,12 @@ impl Server {
                 "postgres cannot write in {parent}; the directory above {data} must belong to that user"
             )));
         }
+        if self.runs() && pidfile::read(&self.instance).is_some_and(|it| it.socket_directory.is_none()) {
+            return Err(refused(format!(
+                "the server's unix_socket_directories does not begin with an absolute path; set it to {SOCKETS}, \
+                 and restart the server"
+            )));
+        }
         match ["pg_waldump", "pg_rewind"].iter().find(|name| !self.instance.program(name).exists()) {
             Some(name) => Err(refused(format!(
                 "{name} is not in {}, and a failed primary needs it to rejoin; on RHEL install postgresql-contrib",

@@ -12,6 +12,8 @@ use crate::types::joined;
 /// Refuses a unit that runs another server than this one, or gives it variables that Pacemaker would not.
 pub(super) fn check(server: &Server) -> Result<(), Error> {
     const OF_PACKAGES: [&str; 5] = ["PGDATA", "PGSTARTTIMEOUT", "PG_OOM_", "POSTGRES_", "PATRONI_"];
+    // Patroni's example unit limits its own memory by these, and keeps that from the server (postmaster.py).
+    const OF_PATRONI: [&str; 2] = ["MALLOC_ARENA_MAX", "PG_MALLOC_ARENA_MAX"];
     let of_patroni = || server.service().filter(|unit| unit.starts_with("patroni"));
     let Some(name) = server.own_service().or_else(of_patroni).or_else(|| server.paths.unit()) else { return Ok(()) };
     if !server.runs() && unit::property(&name, "MainPID").parse().is_ok_and(|pid: u32| pid > 0) {
@@ -27,6 +29,9 @@ pub(super) fn check(server: &Server) -> Result<(), Error> {
         )));
     }
     lost.retain(|(name, _)| !kept.contains(name) && !OF_PACKAGES.iter().any(|it| name.starts_with(it)));
+    if name.starts_with("patroni") {
+        lost.retain(|(name, _)| !OF_PATRONI.contains(&name.as_str()));
+    }
     if lost.is_empty() || !server.paths.exists() {
         return Ok(());
     }
