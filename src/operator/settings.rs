@@ -14,7 +14,7 @@ use crate::policy::change::cure::Cure;
 use crate::policy::change::pending::Effect;
 use crate::policy::overview::facts::Source;
 use crate::survey::overview;
-use crate::types::{NodeName, SharedSettings, SyncMode, excerpt};
+use crate::types::{NodeName, SharedSettings, SyncMode, excerpt, quoted};
 
 /// Show or change PostgreSQL's settings on all nodes
 #[derive(Debug, clap::Args)]
@@ -108,6 +108,8 @@ fn show_all(context: &Context, settings: &SharedSettings) -> Outcome {
 
 /// Prints a line for each node, and the JSON object. A pending restart is no reason for the exit code 1.
 fn show_nodes(context: &Context, settings: &SharedSettings, effects: &Effects) -> Exit {
+    let is_overridden =
+        |(_, it): &(_, Effect)| matches!(it, Effect::Applied { overridden, .. } if !overridden.is_empty());
     let (mut exit, mut is_pending, mut objects) = (Exit::Done, false, Vec::new());
     for (node, effect) in effects {
         let (pending, overridden, refusal): (&[String], &[String], _) = match effect {
@@ -133,6 +135,9 @@ fn show_nodes(context: &Context, settings: &SharedSettings, effects: &Effects) -
     if is_pending {
         let cure = change::cure_of_pending(context).ok().flatten().unwrap_or(Cure::Restart);
         change::print_cure(context, &cure);
+    }
+    if effects.iter().any(is_overridden) {
+        context.out.command("To see what overrides them: ", &format!("{} settings diff", context.program()));
     }
     let values = settings.values();
     context.json("settings", json!({"settings": values, "nodes": objects}));
@@ -164,13 +169,26 @@ fn show_differences(context: &Context, settings: &SharedSettings) -> Outcome {
     let deadline = context.options.deadline(5);
     let view = overview::without_servers(&context.snapshot, &context.definition, deadline)?;
     let running: Vec<_> = view.status.members.iter().filter(|member| member.role.is_some()).collect();
-    let statements: Vec<_> = settings.values().keys().map(|name| format!("SHOW \"{name}\"")).collect();
+    let mut statements: Vec<_> = settings.values().keys().map(|name| format!("SHOW \"{name}\"")).collect();
+    statements.extend(settings.values().keys().enumerate().map(|(number, name)| {
+        format!(
+            "select coalesce(sourcefile || ':' || sourceline, source) as source_{number} from pg_settings \
+             where lower(name) = {}",
+            quoted(name)
+        )
+    }));
     let answers =
         if statements.is_empty() { Vec::new() } else { overview::ask(&view, &running, &statements, deadline) };
     let (effects, mut rows, mut objects) = (effects(context, settings)?, Vec::new(), Vec::new());
-    for (name, value) in settings.values() {
+    let mut sources = Vec::new();
+    for (number, (name, value)) in settings.values().iter().enumerate() {
         for (node, why) in effects.iter().filter_map(|(node, effect)| Some((node, effect.deviation(name)?))) {
-            let has = answers.iter().find(|(asked, _)| asked == node).and_then(|(_, it)| it.as_ref().ok()?.text(name));
+            let answer = answers.iter().find(|(asked, _)| asked == node).and_then(|(_, it)| it.as_ref().ok());
+            let has = answer.and_then(|it| it.text(name));
+            let is_overridden = effects.iter().any(|(of, effect)| of == node && effect.overrides(name));
+            if let Some(source) = answer.and_then(|it| it.text(&format!("source_{number}"))).filter(|_| is_overridden) {
+                sources.push(format!("{node} takes {name} from {source}"));
+            }
             let cells = [Some(name.as_str()), Some(value), Some(node.as_str()), has, Some(why)];
             rows.push(cells.map(|cell| cell.unwrap_or("?").to_owned()).to_vec());
             objects.push(Value::from_iter(["name", "shared", "node", "running", "why"].into_iter().zip(cells)));
@@ -182,6 +200,14 @@ fn show_differences(context: &Context, settings: &SharedSettings) -> Outcome {
         return Ok(Exit::Done);
     }
     context.out.table("", &["SETTING", "SHARED", "NODE", "RUNNING", "WHY"], &rows);
+    sources.iter().for_each(|source| context.out.say(source));
+    if !sources.is_empty() {
+        context.out.say(&format!(
+            "Remove it there, by ALTER SYSTEM RESET if the file is postgresql.auto.conf, and run {0} reload. \
+             For a file of Patroni's, {0} doctor on that node has the cure.",
+            context.program()
+        ));
+    }
     Ok(Exit::Attention)
 }
 

@@ -16,7 +16,9 @@ use crate::operator::error::{Error, refused};
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::admission::{Admission, Request, admit, own_beginnings};
-use crate::policy::setup::configuration::{Encryption, TLS_FILES, conninfo, setting_line, unmet, without_lines};
+use crate::policy::setup::configuration::{
+    Encryption, TLS_FILES, conninfo, last_includes, reads_shared_settings_last, setting_line, unmet, without_lines,
+};
 use crate::sys::Program;
 use crate::types::{Conninfo, quoted};
 
@@ -255,6 +257,14 @@ fn lacking(values: &Pairs, encryption: &Encryption) -> Vec<(&'static str, String
     lacking
 }
 
+/// Writes them into the file that all nodes get.
+pub(super) fn add_settings(runner: &Runner, server: &Server, settings: &[(&str, String)]) -> Result<(), Error> {
+    let lines: String = settings.iter().map(|(name, value)| setting_line(name, value)).collect();
+    let replaced: Vec<_> = settings.iter().map(|(name, _)| format!("{name} ")).collect();
+    let append = |before: &[u8]| [&without_lines(before, &replaced), lines.as_bytes()].concat();
+    server.edit(runner, &server.conf_d().join("pgbaton.conf"), &lines, append)
+}
+
 /// Writes the role's `rules`, the settings that are lacking, and `primary_conninfo`. The server is not reloaded.
 pub(super) fn configure(
     runner: &Runner,
@@ -272,12 +282,13 @@ pub(super) fn configure(
     if !includes_conf_d(server)? {
         runner.run("create conf.d", Call::by(&server.owner, "mkdir").arg("-p").arg(server.conf_d()))?;
         server.edit(runner, &server.paths.config, INCLUDE, |before| [before, b"\n", INCLUDE.as_bytes()].concat())?;
+    } else if server.paths.exists() && !reads_shared_settings_last(&server.read(&server.paths.config)?) {
+        let lines = last_includes();
+        let earlier: Vec<_> = lines.lines().collect();
+        let append = |before: &[u8]| [&without_lines(before, &earlier), lines.as_bytes()].concat();
+        server.edit(runner, &server.paths.config, &lines, append)?;
     }
-    let settings = lacking(&values, encryption);
-    let lines: String = settings.iter().map(|(name, value)| setting_line(name, value)).collect();
-    let replaced: Vec<_> = settings.iter().map(|(name, _)| format!("{name} ")).collect();
-    let append = |before: &[u8]| [&without_lines(before, &replaced), lines.as_bytes()].concat();
-    server.edit(runner, &server.conf_d().join("pgbaton.conf"), &lines, append)?;
+    add_settings(runner, server, &lacking(&values, encryption))?;
     let (conninfo, line) = (conninfo.expose().to_owned(), setting_line(CONNINFO, conninfo.expose()));
     server.edit(runner, &server.conf_d().join(NODE_FILE), &line, |_| line.clone().into_bytes())?;
     if runner.is_dry() {

@@ -228,6 +228,11 @@ impl Server {
         self.paths.config.with_file_name("conf.d")
     }
 
+    /// As the system user. A missing file is empty.
+    pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>, Error> {
+        installation::read(&self.instance, path).map_err(refused)
+    }
+
     /// Changes a file, unless it is as wanted. `shown` are the new lines.
     pub(super) fn edit(
         &self,

@@ -127,6 +127,11 @@ impl Effect {
         }
     }
 
+    /// Whether something else takes precedence over this shared setting.
+    pub(crate) fn overrides(&self, name: &String) -> bool {
+        matches!(self, Effect::Applied { overridden, .. } if overridden.contains(name))
+    }
+
     /// Why the node's running server may have another value for this setting.
     #[must_use]
     pub fn deviation(&self, name: &String) -> Option<&'static str> {
