@@ -8,12 +8,12 @@ use crate::instance::Instance;
 use crate::instance::files::shared_settings::{MARK, NAME};
 use crate::instance::files::{control, settings};
 use crate::instance::process::processes;
-use crate::policy::change::pending::{Loaded, Origin};
+use crate::policy::change::pending::{Loaded, Origin, dropped_at_restart};
 use crate::policy::lifecycle::raised::{Lower, SIZES, as_given, lower};
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
-use crate::types::SharedSettings;
 use crate::types::hba::{Clients, Rule};
+use crate::types::{SharedSettings, given_settings};
 
 /// The digest of the agent's file as the server has read it; `None` if it has read none.
 ///
@@ -36,6 +36,16 @@ pub fn settings(session: &Session, shared: &SharedSettings, deadline: Deadline) 
         names.join("', '")
     );
     Ok(session.query(&sql, deadline)?.iter().filter_map(loaded).collect())
+}
+
+/// Makes the settings that only this start had on its command line count like those of a file.
+pub(crate) fn forget_dropped_options(instance: &Instance, loaded: &mut [Loaded]) {
+    let given = given_settings(&processes::arguments(instance).unwrap_or_default());
+    let start_opts = given_settings(&settings::split_words(&instance.parameters.start_opts).unwrap_or_default());
+    let dropped = dropped_at_restart(&given, &start_opts);
+    for setting in loaded.iter_mut().filter(|it| it.origin == Origin::CommandLine && dropped.contains(&it.name)) {
+        setting.origin = Origin::Elsewhere;
+    }
 }
 
 /// The number of a wrong line in `pg_hba.conf` with the reason, if the role may see it. A reload passes over such a file,

@@ -54,6 +54,15 @@ impl Loaded {
     }
 }
 
+/// The settings on the command line of an adopted server, such as Patroni's, which the agent's next start drops. `given`
+/// are all that are on it. The agent's own options are left out, since it gives them again where they are needed.
+pub(crate) fn dropped_at_restart(given: &[(String, String)], start_opts: &[(String, String)]) -> Vec<String> {
+    const AGENTS: [&str; 4] = ["wal_log_hints", "primary_conninfo", "restore_command", "recovery_target_timeline"];
+    let stays =
+        |name: &str| AGENTS.contains(&name) || SIZES.contains(&name) || start_opts.iter().any(|it| it.0 == name);
+    given.iter().map(|(name, _)| name.clone()).filter(|name| !stays(name)).collect()
+}
+
 /// Completes what a node tells. `configured` has the next start's values of the settings in doubt.
 #[must_use]
 pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared: &SharedSettings) -> About {
@@ -173,5 +182,12 @@ mod tests {
         let about = About { settings: Some(old.digest()), refusal: Some("no".to_owned()), ..About::default() };
         let word = |settings, runs| Effect::of(settings, runs, Some(&about)).word();
         assert_eq!([word(&old, true), word(&new, true), word(&old, false)], ["refused", "unconfirmed", "stopped"]);
+    }
+
+    #[test]
+    fn a_restart_drops_the_options_of_a_former_manager() {
+        let named = |names: &[&str]| names.iter().map(|it| ((*it).to_owned(), String::new())).collect::<Vec<_>>();
+        let given = named(&["config_file", "listen_addresses", "max_connections", "wal_level", "wal_log_hints"]);
+        assert_eq!(dropped_at_restart(&given, &named(&["config_file"])), ["listen_addresses", "wal_level"]);
     }
 }

@@ -95,7 +95,8 @@ fn apply_and_describe(cx: &Context, before: About, session: Option<&Session>, de
     // At once, so that the agent's own value is not reported as overriding a shared one.
     let renewed = renewed.map(|session| keep_size::maintain(cx, &session).unwrap_or(session));
     let session = renewed.as_ref().or(session);
-    let Some(Ok(found)) = session.map(|session| loaded::settings(session, &shared, deadline)) else { return about };
+    let Some(Ok(mut found)) = session.map(|session| loaded::settings(session, &shared, deadline)) else { return about };
+    loaded::forget_dropped_options(cx.instance(), &mut found);
     let in_doubt: Vec<_> = found.iter().filter(|it| it.is_in_doubt()).map(|it| it.name.as_str()).collect();
     described(about, &found, &settings::read(cx.instance(), &in_doubt, deadline).unwrap_or_default(), &shared)
 }
