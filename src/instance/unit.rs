@@ -1,5 +1,6 @@
-//! What systemd knows about a unit that starts a server.
+//! What systemd knows about a unit that starts a server, or manages one or its address.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,6 +17,65 @@ const SUSES_FILE: &str = "/etc/sysconfig/postgresql";
 pub(crate) fn property(unit: &str, name: &str) -> String {
     let show = Program::new("systemctl").args(["show", "--value", "-p", name, "--", unit]);
     show.run(Deadline::after(PATIENCE)).unwrap_or_default().trim().to_owned()
+}
+
+/// The services with such a name that run or are enabled, among others: systemd has those loaded.
+pub(crate) fn loaded(pattern: &str) -> Result<Vec<String>, String> {
+    let list = Program::new("systemctl").args(["list-units", "--all", "--plain", "--no-legend", "--type=service"]);
+    let listed = list.arg(pattern).run(Deadline::after(PATIENCE)).map_err(|error| error.to_string())?;
+    Ok(listed.lines().filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect())
+}
+
+pub(crate) fn is_active(unit: &str) -> bool {
+    property(unit, "ActiveState") == "active"
+}
+
+/// `UnitFileState` would not tell for an init script, such as Debian's for `repmgrd`.
+pub(crate) fn starts_at_boot(unit: &str) -> bool {
+    !property(unit, "WantedBy").is_empty()
+}
+
+/// The unit's file with its drop-ins.
+pub(crate) fn text(unit: &str) -> String {
+    Program::new("systemctl").args(["cat", "--", unit]).run(Deadline::after(PATIENCE)).unwrap_or_default()
+}
+
+/// The absolute paths among the arguments of the unit's command, and in the variables that those name.
+pub(crate) fn paths_given(unit: &str) -> Vec<PathBuf> {
+    let (command, variables) = (property(unit, "ExecStart"), variables(unit));
+    let arguments = command.split_once("argv[]=").and_then(|(_, rest)| rest.split(" ; ").next()).unwrap_or_default();
+    let mut paths = Vec::new();
+    for argument in arguments.split_whitespace().skip(1) {
+        let argument = argument.rsplit('=').next().unwrap_or(argument);
+        let name = argument.strip_prefix('$').map(|name| name.trim_matches(['{', '}']));
+        let value = variables.iter().rfind(|it| Some(it.0.as_str()) == name).map_or(argument, |it| it.1.as_str());
+        paths.extend(value.split([' ', '=']).map(PathBuf::from).filter(|path| path.is_absolute()));
+    }
+    paths
+}
+
+/// A program beside Pacemaker that adds and removes addresses.
+#[derive(Clone, Debug)]
+pub(crate) struct AddressManager {
+    pub(crate) unit: String,
+    /// All addresses that its configuration names.
+    pub(crate) addresses: Vec<IpAddr>,
+}
+
+/// Those that run, or would after a boot.
+pub(crate) fn address_managers() -> Vec<AddressManager> {
+    let units = ["vip-manager*", "keepalived*"].into_iter().flat_map(|pattern| loaded(pattern).unwrap_or_default());
+    let manager = |unit: String| {
+        let mut files = paths_given(&unit);
+        files.extend(unit.starts_with("keepalived").then(|| "/etc/keepalived/keepalived.conf".into()));
+        let mut texts: Vec<_> = files.iter().map(|file| text_of(file)).collect();
+        texts.extend(variables(&unit).into_iter().map(|(_, value)| value).chain([property(&unit, "ExecStart")]));
+        let lines =
+            texts.iter().flat_map(|text| text.lines()).filter(|line| !line.trim_start().starts_with(['#', '!']));
+        let words = lines.flat_map(|line| line.split(|c: char| !c.is_ascii_hexdigit() && c != '.' && c != ':'));
+        AddressManager { addresses: words.filter_map(|word| word.parse().ok()).collect(), unit }
+    };
+    units.filter(|unit| is_active(unit) || starts_at_boot(unit)).map(manager).collect()
 }
 
 /// The data directory that the unit names, as those of the rpm packages do.

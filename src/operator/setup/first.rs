@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::adoption::{self, Found};
+use super::duties::{self, Duties};
 use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
@@ -52,6 +53,8 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
     let found =
         if was_running || !runner.is_dry() { Found::asked(server, wish.role)? } else { Found::in_files(server)? };
     let (admission, encryption) = plan_access(machine, server, wish, &found)?;
+    let duties = if was_running { Duties::of(server, manager.as_ref(), &machine.name)? } else { Duties::default() };
+    duties.show(runner);
     let mut at_start = found.needs_restart();
     // They are in use as they are, and must have some of these values before their primary.
     if was_running && !server.query(STANDBYS)?.is_empty() {
@@ -86,6 +89,7 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
             admit_new_names(runner, server)?;
         }
         configure(runner, server, (wish.role, &admission.lines), &encryption, &encryption.added_to(&conninfo))?;
+        add_settings(runner, server, &duties.settings(server)?)?;
         match at_start.is_empty() {
             true => runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?,
             false => restart(runner, server)?,
@@ -172,6 +176,7 @@ fn check(machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Erro
     if let Some(identity) = wish.identity {
         identity.check_names(&machine.name, wish.address, paths.major)?;
     }
+    wish.address.map_or(Ok(()), duties::check_address_is_ours)?;
     wish.address.map_or(Ok(()), |address| machine::check_address(address, server.socket().1))
 }
 

@@ -5,16 +5,15 @@
 
 use serde_json::Value;
 
-use super::runner::{Runner, soon};
+use super::runner::Runner;
 use super::server::Server;
 use super::units::stop_unit;
-use crate::instance::{installation, unit};
+use crate::instance::unit::{self, is_active, starts_at_boot};
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::patroni::OtherSlots;
-use crate::sys::Program;
 
 /// Patroni's copy of the configuration that its cluster shares, in the data directory.
-const SHARED: &str = "patroni.dynamic.json";
+pub(super) const SHARED: &str = "patroni.dynamic.json";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -24,7 +23,7 @@ enum Kind {
 
 pub(super) struct Manager {
     kind: Kind,
-    unit: String,
+    pub(super) unit: String,
 }
 
 impl Manager {
@@ -119,24 +118,12 @@ impl Manager {
     }
 }
 
-/// systemd loads every unit that runs or is enabled.
 fn loaded(pattern: &str) -> Result<Vec<String>, Error> {
-    let list = Program::new("systemctl").args(["list-units", "--all", "--plain", "--no-legend", "--type=service"]);
-    let listed = list.arg(pattern).run(soon()).map_err(refused)?;
-    Ok(listed.lines().filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect())
-}
-
-fn is_active(unit: &str) -> bool {
-    unit::property(unit, "ActiveState") == "active"
-}
-
-/// `UnitFileState` would not tell for an init script, such as Debian's for `repmgrd`.
-fn starts_at_boot(unit: &str) -> bool {
-    !unit::property(unit, "WantedBy").is_empty()
+    unit::loaded(pattern).map_err(refused)
 }
 
 fn read_shared(server: &Server) -> Result<Vec<u8>, Error> {
-    installation::read(&server.instance, &server.paths.data.join(SHARED)).map_err(refused)
+    server.read(&server.paths.data.join(SHARED))
 }
 
 fn is_patroni_paused(server: &Server) -> Result<bool, Error> {

@@ -9,6 +9,7 @@ mod copy;
 mod copy_command;
 pub(super) mod create;
 mod crmsh;
+mod duties;
 mod existing;
 mod fencing;
 mod fetching;

@@ -7,6 +7,7 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use super::adoption::Found;
+use super::duties::{self, Duties};
 use super::first;
 use super::machine::Machine;
 use super::manager::Manager;
@@ -66,10 +67,16 @@ impl Adoption<'_> {
             ));
         }
         self.check_commits(&stream)?;
+        if let Some(address) = self.conninfo.get("host").and_then(|host| host.parse().ok()) {
+            duties::check_address_is_ours(address)?;
+        }
+        let duties = Duties::of(server, manager.as_ref(), &machine.name)?;
+        duties.show(runner);
         first::warn_of_pending(runner, &found.needs_restart());
         if let Some(manager) = &manager {
             manager.stop(runner)?;
         }
+        duties.drop_frozen_slots(runner, server)?;
 
         runner.writes_in(&server.paths.data);
         machine.prepare(runner)?;
@@ -106,7 +113,8 @@ impl Adoption<'_> {
         if !unused.is_empty() {
             let slots = unused.join(", ");
             runner.warn(&format!(
-                "nobody uses these slots here, and they retain WAL: {slots}; drop those of the former manager"
+                "nobody uses these slots here, and they retain WAL: {slots}; nothing advances them any more, so \
+                 drop them with pg_drop_replication_slot()"
             ));
         }
         Ok(())

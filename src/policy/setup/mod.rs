@@ -3,6 +3,7 @@
 pub(crate) mod admission;
 pub(crate) mod configuration;
 pub(crate) mod corosync;
+pub(crate) mod duties;
 pub(crate) mod membership;
 pub(crate) mod patroni;
 pub(crate) mod sbd;
