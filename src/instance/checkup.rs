@@ -4,9 +4,10 @@ use crate::policy::doctor::facts::REWIND_FUNCTIONS;
 use crate::policy::lifecycle::raised::SIZES;
 
 /// The settings, each with the first version that has it. `SHOW` works on a physical replication connection, too.
-const SETTINGS: [(&str, u32); 14] = [
+const SETTINGS: [(&str, u32); 15] = [
     ("archive_mode", 12),
     ("data_checksums", 12),
+    ("fsync", 12),
     ("full_page_writes", 12),
     ("hot_standby_feedback", 12),
     ("max_slot_wal_keep_size", 13),
@@ -23,14 +24,15 @@ const SETTINGS: [(&str, u32); 14] = [
 
 /// The statistics outlast a demotion, and the archiver does not.
 const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) \
-     then last_failed_wal end as unarchived from pg_stat_archiver";
+     then last_failed_wal end as unarchived, current_setting('restore_command') <> '' as restores from pg_stat_archiver";
 
 /// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
 const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts and is_valid) as failover_slots, \
      string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true) as local_slots, \
      string_agg(name, ', ' order by name) filter (where lasts and not is_valid) as invalid_slots, \
+     string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true and not active) as idle_slots, \
      string_agg(name, ', ' order by name) as slots \
-     from (select slot_name::text as name, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
+     from (select slot_name::text as name, active, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
      to_jsonb(slot) ->> 'invalidation_reason' is null as is_valid, \
      slot_type = 'logical' as is_logical from pg_replication_slots slot where not temporary) as slots";
 

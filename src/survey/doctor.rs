@@ -12,9 +12,11 @@ use super::sbd::{self, variables};
 use crate::cluster::corosync;
 use crate::instance::peer::{PHYSICAL, Route, SQL};
 use crate::instance::server::connect;
+use crate::instance::{Instance, installation, unit};
 use crate::instance::{checkup, tickle};
 use crate::parameters::Parameters;
 use crate::policy::doctor::facts::{Answers, Known, Local, Systemd, major};
+use crate::policy::doctor::former_manager::Leftovers;
 use crate::policy::findings::facts::Facts;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
@@ -50,7 +52,17 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     if systemd.is_ok() {
         facts.removes_ipc = removes_ipc(&facts.parameters, deadline.at_least(ONE_LOOK));
     }
+    facts.former_manager = facts.local.as_ref().map_err(String::clone).map(|_| leftovers(facts, systemd.is_ok()));
     facts.systemd = systemd;
+}
+
+fn leftovers(facts: &Facts, has_systemd: bool) -> Leftovers {
+    let instance = Instance::new(&facts.parameters, facts.resource());
+    let managers = if has_systemd { unit::address_managers() } else { Vec::new() };
+    Leftovers {
+        configuration: installation::read(&instance, &facts.parameters.config_file()).unwrap_or_default(),
+        address_managers: managers.into_iter().map(|it| (it.unit, it.addresses)).collect(),
+    }
 }
 
 /// On a thread that is left behind if the instance's disk hangs. A late result is dropped: it would take the programs

@@ -12,6 +12,7 @@ pub(crate) mod clients;
 pub(crate) mod corosync;
 pub mod facts;
 pub(crate) mod fencing;
+pub(crate) mod former_manager;
 pub(crate) mod hba;
 pub(crate) mod node;
 pub(crate) mod operations;

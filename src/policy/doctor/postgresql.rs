@@ -8,6 +8,7 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::listening;
+use crate::policy::overview::definition::Pairs;
 use crate::policy::slots::plan::{BOUNDED_FROM, advice};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status, warning_of_commit};
 use crate::policy::sync::target::Wish;
@@ -161,6 +162,16 @@ pub(crate) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let finding = sheet
             .warn(format!("archive_mode is {all}: a failover leaves a gap in the archive; configure all nodes alike"));
         values.iter().filter(|(_, mode)| *mode == "off").for_each(|(node, _)| _ = finding.about(node));
+    }
+    let has_command = |(_, answer): &(_, Result<Pairs, _>)| answer.as_ref().is_ok_and(|it| get(it, "restores") == "t");
+    if facts.servers.iter().any(has_command) {
+        if let Some(nodes) = facts.nodes_with("restores", "f", sheet) {
+            sheet.warn(format!(
+                "restore_command is not set on {nodes}, unlike on the other nodes: no rewind, restore or standby there \
+                 can use the archive; share it with {}",
+                facts.set("restore_command", "...")
+            ));
+        }
     }
     for (node, file) in facts.values("unarchived", sheet).into_iter().filter(|(_, file)| !file.is_empty()) {
         sheet.error(format!(

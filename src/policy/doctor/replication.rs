@@ -8,7 +8,7 @@ use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::slots::failover::FIRST_VERSION;
-use crate::types::{Follow, Rejoin};
+use crate::types::{Follow, NodeName, Rejoin, quoted};
 
 pub(crate) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for (node, answer) in facts.streaming.iter().filter(|(node, _)| !facts.is_here(node)) {
@@ -110,6 +110,7 @@ pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
              failover = true"
         ));
     }
+    frozen_copies(facts, primary, others, sheet);
     let version = major(get(answer, "version"));
     if is_wanted && version < FIRST_VERSION {
         sheet.warn(format!("failover_slots=on has no effect on PostgreSQL {version}; upgrade to {FIRST_VERSION}"));
@@ -127,6 +128,22 @@ pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
     }
     Ok(())
+}
+
+/// Patroni has copied and advanced them, or a subscriber has made its slot again on a new primary.
+fn frozen_copies(facts: &Facts, primary: &NodeName, of_primary: &str, sheet: &mut Sheet) {
+    for (node, answer) in facts.servers.iter().filter(|(node, _)| node != primary) {
+        let idle = answer.as_ref().map_or("", |pairs| get(pairs, "idle_slots")).split(", ");
+        for slot in idle.filter(|slot| !slot.is_empty() && of_primary.split(", ").any(|it| it == *slot)) {
+            sheet
+                .warn(format!(
+                    "nothing advances the copy of the logical slot {slot} on {node}: it holds back VACUUM, and would \
+                     offer consumed changes again after a switchover"
+                ))
+                .on(node)
+                .cure(psql(facts, &[format!("SELECT pg_drop_replication_slot({})", quoted(slot))]));
+        }
+    }
 }
 
 /// What `ValidateSlotSyncParams` in slotsync.c asks for. Version 19 raises `wal_level` by itself. That comes first: in

@@ -10,6 +10,7 @@ use crate::policy::address::Part;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
 use crate::policy::doctor::facts::{get, silent};
+use crate::policy::doctor::former_manager::Leftovers;
 use crate::policy::lag::ReplayLags;
 use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
@@ -84,6 +85,7 @@ pub(crate) struct Facts {
     /// The result of connecting as `pg_rewind` would.
     pub(crate) rewinding: Answers,
     pub(crate) local: Known<Local>,
+    pub(crate) former_manager: Known<Leftovers>,
     pub(crate) unlogged: Unlogged,
     pub(crate) corosync: Known<Corosync>,
     pub(crate) systemd: Known<Systemd>,
@@ -166,6 +168,7 @@ impl Facts {
             advised: Vec::new(),
             rewinding: Answers::new(),
             local: Err(unknown()),
+            former_manager: Err(unknown()),
             unlogged: Unlogged::default(),
             corosync: Err(unknown()),
             systemd: Err(unknown()),

@@ -10,8 +10,8 @@ use super::row::Step::{
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
 use super::{access, changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
 use crate::policy::doctor::{
-    clients, corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged,
-    zones,
+    clients, corosync, fencing, former_manager, hba, node, operations, pacemaker, pgbouncer, postgresql, replication,
+    site, unlogged, zones,
 };
 
 const CONSTRAINTS: Check = check("constraints", "no constraint left by a move or ban");
@@ -259,6 +259,8 @@ pub(crate) static TABLE: &[Row] = &[
     local("socket-directory", node::socket_directory, "a socket directory that is created at boot"),
     local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
     local("remove-ipc", node::remove_ipc, "shared memory that logind leaves alone"),
+    local("patroni-file", former_manager::patronis_file, "no file of Patroni's that overrides the shared settings"),
+    local("address-manager", former_manager::address_manager, "no vip-manager or keepalived for Pacemaker's address"),
     // The setup of two sites, and of PgBouncer.
     setup("site-ticket", site::ticket, "a ticket constraint that demotes the primary").only(WithTwoSites),
     setup("site-address", site::address, "a site_address that also runs without a primary").only(WithTwoSites),

@@ -1,0 +1,40 @@
+//! What the manager that ran this node's server before has left behind.
+
+use core::net::IpAddr;
+
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet};
+use crate::policy::setup::configuration::{INCLUDE_SHARED, is_patronis, reads_shared_settings_last};
+use crate::types::for_shell;
+
+/// What is known of that.
+#[derive(Debug, Default)]
+pub(crate) struct Leftovers {
+    /// The contents of `postgresql.conf`.
+    pub(crate) configuration: Vec<u8>,
+    /// The units of vip-manager or keepalived that run or are enabled, each with the addresses that it names.
+    pub(crate) address_managers: Vec<(String, Vec<IpAddr>)>,
+}
+
+pub(crate) fn patronis_file(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let text = &facts.former_manager.as_ref()?.configuration;
+    if is_patronis(text) && !reads_shared_settings_last(text) {
+        let file = facts.parameters.config_file().display().to_string();
+        let append = format!("runuser -u {} -- tee -a {}", for_shell(&facts.parameters.system_user), for_shell(&file));
+        sheet
+            .warn(format!("{file} is Patroni's, and overrides the shared settings with all that Patroni had set"))
+            .cure(format!("echo \"{INCLUDE_SHARED}\" | {append} && {}", facts.own("reload")));
+    }
+    Ok(())
+}
+
+pub(crate) fn address_manager(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for (unit, addresses) in &facts.former_manager.as_ref()?.address_managers {
+        if let Some(address) = facts.addresses.iter().find(|address| addresses.contains(address)) {
+            sheet
+                .error(format!("{unit} runs or starts at boot, and takes {address} from Pacemaker on this node"))
+                .cure(format!("systemctl disable --now {}", for_shell(unit)));
+        }
+    }
+    Ok(())
+}
