@@ -111,6 +111,7 @@ impl Plan {
             .chain(self.cautions.iter().cloned().map(Err))
             .chain(self.delays().map(Err))
             .chain(self.work_in_hand(context))
+            .chain(self.slots_left_behind(context).map(Err))
             .chain(unlogged_warnings(&unlogged::gather(&self.before, context.options.deadline(3))).into_iter().map(Err))
             .collect();
         for check in &all {
@@ -147,6 +148,15 @@ impl Plan {
             self.before.status.members.iter().filter(|it| it.role == Some(Role::Standby) && it.holds_its_port());
         let silent = standbys.filter(|it| self.before.is_silent(&it.name));
         silent.map(|it| format!("{} does not answer, and may delay the promotion by election_timeout", it.name))
+    }
+
+    fn slots_left_behind(&self, context: &Context) -> Option<String> {
+        let (statement, primary) = ([portrait::SLOTS_LEFT_BEHIND.to_owned()], Vec::from_iter(self.before.leader()));
+        let answer = ask(&self.before, &primary, &statement, context.options.deadline(2)).pop()?.1.ok()?;
+        let (slots, from) = (answer.all("left_slot").join(", "), &self.from);
+        (!slots.is_empty()).then(|| {
+            format!("these slots are in use, and stay behind on {from}: {slots}; their consumers must create them anew")
+        })
     }
 
     fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {
