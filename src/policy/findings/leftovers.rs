@@ -64,6 +64,8 @@ pub(super) fn constraints(facts: &Facts, sheet: &mut Sheet) -> Checked {
             sheet.warn(cause).in_doctor(Grade::Note)
         } else if *id == joining_ban_id(&overview.definition.clone, node) {
             sheet.warn(format!("{node} is being added, or that command was interrupted; it is not promoted meanwhile"))
+        } else if constraint.is_ban && constraint.is_for_primary && constraint.until.is_none() {
+            sheet.warn(format!("{id} keeps {what} off {node}; if that is to stay, see pgbaton-election(7) for a rule"))
         } else if constraint.is_ban {
             sheet.warn(format!("{id} keeps {what} off {node}{until}"))
         } else {
