@@ -37,17 +37,22 @@ trap 'rm -f "$cib" "$cib.before"' EXIT
 pcs cluster cib "$cib"
 cp "$cib" "$cib.before"
 
-# These timeouts are the longest that any of the four agents advises. A node is fenced if a stop times out.
+# The cloud's agent fails every action, even a probe and a stop, if it lacks its credentials or a library. Pacemaker would
+# fence each node for that. So the address is unmanaged until all probes are clean.
+# These timeouts are the longest that any of the four agents advises. A node is fenced if a later stop fails.
+recovery=(migration-threshold=5 failure-timeout=60s)
 pcs -f "$cib" resource create "$cloud" "ocf:heartbeat:$agent" "${parameters[@]}" "$@" \
     op start timeout=300s \
     op stop timeout=180s \
-    op monitor interval=60s timeout=60s
+    op monitor interval=60s timeout=60s \
+    meta "${recovery[@]}"
 # aws-vpc-move-ip puts the address on the interface itself.
 if [ "$agent" != aws-vpc-move-ip ]; then
     pcs -f "$cib" resource create pgsql-vip ocf:heartbeat:IPaddr2 ip="$VIP" cidr_netmask="$VIP_PREFIX" nic="$NIC" \
-        op monitor interval=10s
+        op monitor interval=10s meta "${recovery[@]}"
 fi
 pcs -f "$cib" resource group add pgsql-address "${members[@]}"
+pcs -f "$cib" resource meta pgsql-address is-managed=false
 
 # The constraints of three-nodes-vip.sh, which gives their reasons.
 pcs -f "$cib" constraint colocation add pgsql-address with Promoted pgsql-clone
@@ -55,3 +60,18 @@ pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-address symm
 pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-address symmetrical=false kind=Optional
 
 pcs cluster cib-push "$cib" diff-against="$cib.before"
+
+# A probe that finds nothing running has the code 7.
+crm_resource --wait --timeout 300 || true
+probes="//lrm_resource[@id='$cloud']/lrm_rsc_op[@operation='monitor' and @rc-code='7']"
+clean=$(cibadmin --query --xpath "$probes" 2>/dev/null | grep -o 'on_node="[^"]*"' | sort -u | wc -l || true)
+nodes=$(crm_node --partition | wc -w)
+if [ "$clean" -lt "$nodes" ]; then
+    crm_mon --one-shot --exclude=all --include=failures >&2 || true
+    cibadmin --delete-all --force --xpath "//constraints/*[@rsc='pgsql-address' or @then='pgsql-address'] | //group[@id='pgsql-address']"
+    crm_resource --refresh --resource "$cloud" >/dev/null 2>&1 || crm_resource --cleanup >/dev/null
+    echo "$agent works on only $clean of $nodes nodes, so the address was taken out again;" \
+        "give every node its tools, credentials and parameters, and repeat this" >&2
+    exit 1
+fi
+crm_resource --resource pgsql-address --meta --delete-parameter is-managed >/dev/null

@@ -23,6 +23,8 @@ const PAGE: &str = include_str!("../../../../docs/cloud.md");
 const AGENTS: [&str; 4] = ["awsvip", "aws-vpc-move-ip", "gcp-vpc-move-vip", "azure-lb"];
 /// While it exists, no start of a stand-in ends.
 const BUSY: &str = "/run/cloud-is-busy";
+/// While it exists, every action of a stand-in fails.
+const REFUSES: &str = "/run/cloud-refuses";
 const LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn cloud_address(lab: &Lab) -> Verdict {
@@ -36,6 +38,7 @@ pub(super) fn cloud_address(lab: &Lab) -> Verdict {
     let lab = &without_vip(lab);
     lab.wait_for_full_strength()?;
 
+    without_credentials(lab, directory, alias)?;
     for example in [route, alias, probe] {
         add_address(lab, directory, example)?;
         says(lab, "srv1", removal, 0, &[])?;
@@ -65,6 +68,23 @@ fn install_stand_ins(lab: &Lab) -> Verdict {
     Ok(())
 }
 
+/// The agent fails its probe, and would fail a stop: first on all nodes, then on one.
+fn without_credentials(lab: &Lab, directory: &str, example: &str) -> Verdict {
+    let boots = lab.boots();
+    lab.expect_failures_of("pgsql-gcp-vpc-move-vip", "probe");
+    // Pacemaker takes it to be running after that.
+    lab.expect_failures_of("pgsql-gcp-vpc-move-vip", "monitor");
+    for nodes in [lab.nodes(), vec!["srv3".to_owned()]] {
+        nodes.iter().try_for_each(|node| lab.run(node, &["touch", REFUSES]).map(drop))?;
+        says(lab, "srv1", &format!("set -e\n{directory}\n{example}"), 1, &["was taken out again"])?;
+        lab.wait_until_idle()?;
+        lab.assert_nobody_fenced(&boots)?;
+        lab.wait_until_all_is_well("srv1")?;
+        nodes.iter().try_for_each(|node| lab.run(node, &["rm", REFUSES]).map(drop))?;
+    }
+    Ok(())
+}
+
 /// `doctor` is content with the example, misses each order once for the whole group, and has cures for both.
 fn add_address(lab: &Lab, directory: &str, example: &str) -> Verdict {
     says(lab, "srv1", &format!("set -e\n{directory}\n{example}"), 0, &[])?;
@@ -73,6 +93,10 @@ fn add_address(lab: &Lab, directory: &str, example: &str) -> Verdict {
         Ok(place.contains("srv1"))
     })?;
     lab.wait_for_full_strength()?;
+    for name in ["migration-threshold", "failure-timeout"] {
+        let path = format!("//group[@id='pgsql-address']/primitive[not(meta_attributes/nvpair[@name='{name}'])]");
+        says(lab, "srv1", &format!("! cibadmin --query --xpath \"{path}\""), 0, &[])?;
+    }
     // How long actions take depends on the machine.
     let strict = format!("pgbaton {DOCTOR} --strict --ignore durations");
     wait::until_true("a content doctor", LIMIT, || lab.expect("srv2", &strict, &[0]).map(|_| true))?;
