@@ -9,8 +9,11 @@ use crate::policy::secrets::{HIDDEN, Secrets, is_command, is_secret};
 use crate::types::{SharedSettings, is_false, is_true};
 
 /// Another agent may call a secret anything, so only these of its parameters are kept, and those of the fencer (`pcmk_`).
-const KEPT: [&str; 21] = [
+const KEPT: [&str; 24] = [
     "ip",
+    "ipv6addr",
+    "secondary_private_ip",
+    "alias_ip",
     "cidr_netmask",
     "nic",
     "iflabel",
