@@ -109,8 +109,8 @@ pcs -f "$cib" constraint ticket add pgsql-write Promoted pgsql-clone loss-policy
 # With INFINITY or a mandatory order, as on a single site, it would never start at a standby site.
 pcs -f "$cib" resource create pgsql-vip ocf:heartbeat:IPaddr2 ip="$SITE_ADDRESS" cidr_netmask="$VIP_PREFIX" \
     op monitor interval=10s
-pcs -f "$cib" constraint colocation add pgsql-vip with Promoted pgsql-clone 100000
-pcs -f "$cib" constraint colocation add pgsql-vip with pgsql-clone INFINITY
+pcs -f "$cib" constraint colocation add pgsql-vip with Promoted pgsql-clone score=100000
+pcs -f "$cib" constraint colocation add pgsql-vip with pgsql-clone score=INFINITY
 pcs -f "$cib" constraint location pgsql-vip rule score-attribute=master-pgsql defined master-pgsql
 pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-vip symmetrical=false kind=Optional
 pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-vip symmetrical=false kind=Optional
@@ -119,7 +119,7 @@ pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-vip symmetrica
 if [ -n "$SHARED_ADDRESS" ]; then
     pcs -f "$cib" resource create pgsql-shared ocf:heartbeat:IPaddr2 ip="$SHARED_ADDRESS" cidr_netmask="$VIP_PREFIX" \
         op monitor interval=10s
-    pcs -f "$cib" constraint colocation add pgsql-shared with Promoted pgsql-clone INFINITY
+    pcs -f "$cib" constraint colocation add pgsql-shared with Promoted pgsql-clone score=INFINITY
     pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-shared symmetrical=false kind=Mandatory
     pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-shared symmetrical=false kind=Optional
 fi
