@@ -12,9 +12,11 @@ use crate::operator::output::Tone;
 use crate::operator::{change, course, held};
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::upgrade::checks::KEEPS_LOGICAL_REPLICATION;
 use crate::policy::upgrade::plan::{Layout, Plan};
 use crate::policy::upgrade::progress::{self, Stage, Unfinished};
 use crate::policy::upgrade::rollback::{self as rules, Facts, Loss, Refusal, WayBack};
+use crate::survey::overview;
 use crate::types::{KeptVersion, Moment, NodeName, Record, Role, Timeline};
 
 pub(super) fn run(run: &Run<'_>) -> Outcome {
@@ -187,6 +189,9 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
             Moment(way_back.at).plain()
         )),
     }
+    if loss == Loss::AllSinceCommit {
+        warn_of_subscriptions(run, way_back);
+    }
     say(&format!("each node keeps what it has of PostgreSQL {to} aside, and takes its old data back or is cloned"));
     let has_copy = |it: &&Member| it.role.is_some() && !rules::is_empty(it);
     if let Some(Member { name, .. }) = run.overview.status.members.iter().find(has_copy) {
@@ -210,6 +215,24 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
     }
     if run.context.definition.parameters().has_other_site() {
         run.warn("the two sites must have the same version; roll back there too, if it is upgraded");
+    }
+}
+
+/// A publisher skips what a subscriber has confirmed once, and only logs that (`CreateDecodingContext` in logical.c).
+fn warn_of_subscriptions(run: &Run<'_>, way_back: &WayBack) {
+    const EFFECT: &str = "go on by themselves, and never get the rows that are given up; copy their tables anew, \
+                          see \"Subscriptions\" in pgbaton-upgrades(7)";
+    if way_back.from < KEEPS_LOGICAL_REPLICATION {
+        return;
+    }
+    let running: Vec<_> = run.overview.status.members.iter().filter(|member| member.holds_its_port()).collect();
+    let sql = "select string_agg(subname, ', ' order by subname) as names, count(subname) from pg_subscription";
+    let answers = overview::ask(&run.overview, &running, &[sql.to_owned()], run.context.options.deadline(5));
+    let answer = answers.into_iter().filter_map(|(_, answer)| answer.ok()).find(|it| it.text("count").is_some());
+    match answer.as_ref().map(|answer| answer.text("names").unwrap_or_default()) {
+        Some("") => {}
+        Some(names) => run.warn(&format!("the subscriptions {names} {EFFECT}")),
+        None => run.warn(&format!("if the database has subscriptions, they {EFFECT}")),
     }
 }
 

@@ -74,7 +74,7 @@ impl Database {
 }
 
 /// The first version whose logical slots and subscriptions `pg_upgrade` carries over.
-const KEEPS_LOGICAL_REPLICATION: u32 = 17;
+pub(crate) const KEEPS_LOGICAL_REPLICATION: u32 = 17;
 
 /// From so many on, `pg_upgrade` spends seconds on them.
 const MANY_LARGE_OBJECTS: u64 = 10_000;
