@@ -47,8 +47,9 @@ const GRANTS: &str = "select format('grant %I to %I', granted.rolname, own.rolna
      where granted.rolname in ('pg_checkpoint', 'pg_use_reserved_connections') \
      and shobj_description(own.oid, 'pg_authid') = 'pgbaton' and not pg_has_role(own.oid, granted.oid, 'member')";
 
-/// No standby may be there yet.
-const WITHOUT_WAITING: &str = "-c synchronous_commit=local -c statement_timeout=0";
+/// Overrides what a database or role sets for its clients. No standby may be there yet to confirm a commit.
+pub(super) const SESSION: &str = "-c synchronous_commit=local -c default_transaction_read_only=off \
+    -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c role=none";
 
 pub(crate) fn ask(instance: &Instance, deadline: Deadline) -> Result<Database, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
@@ -168,7 +169,7 @@ fn unanalyzed_parents(instance: &Instance, deadline: Deadline) -> Result<Vec<(St
 fn vacuumdb(instance: &Instance, arguments: &[&str], on_interrupt: fn()) -> Result<(), String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     let program = as_client(instance, Program::new(instance.program("vacuumdb")).owned_by(&owner))?;
-    let program = program.variable("PGOPTIONS", WITHOUT_WAITING).args(arguments);
+    let program = program.variable("PGOPTIONS", SESSION).args(arguments);
     let group = Group::start(&program, |_| ()).map_err(|cause| program.not_started(cause).to_string())?;
     let mut group = group.finished_on_interrupt();
     loop {

@@ -20,6 +20,9 @@ use crate::policy::upgrade::plan::Layout;
 use crate::sys::{Deadline, Group, Pace, ProcessHandle, Program, Progress, detach, open_log_file, server_log};
 use crate::types::{given_settings, split_words};
 
+/// The programs that log in to the databases.
+const CLIENTS: [&str; 3] = ["psql", "pg_dumpall", "pg_upgrade"];
+
 /// The number in the name of a socket in the work directory.
 pub(super) const PORT: &str = "50432";
 
@@ -84,7 +87,8 @@ impl Programs {
     /// A program of this instance's version, with its server's variables.
     pub(super) fn program(instance: &Instance, name: &str) -> Result<Program, String> {
         let owner = instance.owner().map_err(|error| error.to_string())?;
-        Ok(environment::as_server(instance, Program::new(instance.program(name)).owned_by(&owner)))
+        let program = environment::as_server(instance, Program::new(instance.program(name)).owned_by(&owner));
+        Ok(if CLIENTS.contains(&name) { program.variable("PGOPTIONS", super::database::SESSION) } else { program })
     }
 
     pub(super) fn run(&self, program: &Program) -> Result<(), String> {
