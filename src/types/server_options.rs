@@ -32,7 +32,8 @@ pub(crate) fn given_settings(arguments: &[String]) -> Vec<(String, String)> {
     settings
 }
 
-/// Splits at blanks; single and double quotes group, a backslash takes the next character literally or continues a line.
+/// Splits as a shell does: at blanks; single and double quotes group, and a backslash takes the next character literally
+/// or continues a line. Within double quotes it stays, unless that character is special there.
 /// Nothing is expanded. `None` when a quote is not closed.
 pub(crate) fn split_words(text: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
@@ -45,6 +46,9 @@ pub(crate) fn split_words(text: &str) -> Option<Vec<String>> {
             (Some('\''), c) => word.get_or_insert_default().push(c),
             (_, '\\') => match chars.next()? {
                 '\n' => {}
+                kept if quote.is_some() && !"$`\"\\".contains(kept) => {
+                    word.get_or_insert_default().extend(['\\', kept])
+                }
                 escaped => word.get_or_insert_default().push(escaped),
             },
             (Some(_), c) => word.get_or_insert_default().push(c),
@@ -70,6 +74,7 @@ mod tests {
     fn options_as_people_write_them() {
         let words = |text| split_words(text).unwrap();
         assert_eq!(words(""), [""; 0]);
+        assert_eq!(words(r#"-c a.b="x\.y\\z" x\.y"#), ["-c", r"a.b=x\.y\z", "x.y"]);
         assert_eq!(words(" -c  config_file=/etc/pg.conf "), ["-c", "config_file=/etc/pg.conf"]);
         assert_eq!(words("-c 'a b=\"c\"' -c \"d\\\"e\" ''"), ["-c", "a b=\"c\"", "-c", "d\"e", ""]);
     }
