@@ -39,6 +39,10 @@ pub(crate) fn run(cx: &Context) -> Outcome {
 pub(crate) fn notice_change(cx: &Context) {
     let parameters = &cx.request.parameters;
     let digest = parameters.digest();
+    // A monitor goes on with the default of a malformed value.
+    if cx.notes.load().configuration.parameters != Some(digest) && cx.request.meta.interval_ms > 0 {
+        parameters.complaints().iter().for_each(|complaint| log::warn!("{complaint}"));
+    }
     cx.notes.change(|notes| {
         if notes.configuration.parameters.replace(digest).is_none_or(|before| before == digest) {
             return;
