@@ -7,9 +7,10 @@
 //! | Archive | The oldest file has waited 3 minutes, or 65 s if archiving fails | It has waited less than 30 s |
 //! | Gap | A new primary lacks WAL that was not archived | The archive has it, or a base backup follows |
 //! | Slot | It is unused, and retains more than the server would keep anyway, or is that of a copy | It is used or gone |
+//! | Slot's `xmin` | It is unused, and older than half of `autovacuum_freeze_max_age` | The same |
 //! | Certificate, password | It ends within 14 days | It is renewed |
 //!
-//! The last two cannot flap: an unused slot only grows, and an end only comes nearer.
+//! The last three cannot flap: an unused slot only grows, and an end only comes nearer.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -84,6 +85,24 @@ pub(crate) struct SlotUse {
     pub before_checkpoint: u64,
     /// `max_wal_size`, or half of `max_slot_wal_keep_size` if that is less.
     pub tolerated: u64,
+    #[serde(skip)]
+    pub rows: HeldRows,
+}
+
+/// How far back a slot keeps `VACUUM` from removing rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct HeldRows {
+    /// The age of its `xmin` or `catalog_xmin`, in transactions.
+    pub age: u64,
+    /// `autovacuum_freeze_max_age`.
+    pub freeze_age: u64,
+}
+
+/// A slot that nobody uses, and that keeps `VACUUM` from its work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct OldXmin {
+    pub slot: String,
+    pub age: u64,
 }
 
 impl SlotUse {
@@ -99,6 +118,13 @@ impl SlotUse {
 
     pub(crate) fn is_forgotten(&self) -> bool {
         self.is_unused() && (self.is_of_a_copy() || self.retained > self.tolerated)
+    }
+
+    /// That includes the agent's slot for an absent node. From `autovacuum_freeze_max_age` on, autovacuum would go
+    /// through every table again and again, in vain.
+    pub(crate) fn old_xmin(&self) -> Option<OldXmin> {
+        let HeldRows { age, freeze_age } = self.rows;
+        (!self.is_active && age > freeze_age / 2).then(|| OldXmin { slot: self.name.clone(), age })
     }
 
     /// The WAL since the last checkpoint would be there without the slot, unless the slot stays behind for good.
@@ -252,6 +278,7 @@ pub(crate) enum Warning {
     CertificateNotLoaded(NotLoaded),
     PasswordExpires(Password),
     SlotRetains(SlotUse),
+    SlotStopsVacuum(OldXmin),
 }
 
 impl Warning {
@@ -265,6 +292,7 @@ impl Warning {
             }
             (Warning::ArchiveBehind(one), Warning::ArchiveBehind(other)) => one.cause == other.cause,
             (Warning::SlotRetains(one), Warning::SlotRetains(other)) => one.name == other.name,
+            (Warning::SlotStopsVacuum(one), Warning::SlotStopsVacuum(other)) => one.slot == other.slot,
             _ => self == other,
         }
     }
@@ -346,6 +374,7 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));
     warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));
     warnings.extend(server.slots.iter().filter(|slot| slot.is_forgotten()).cloned().map(Warning::SlotRetains));
+    warnings.extend(server.slots.iter().filter_map(SlotUse::old_xmin).map(Warning::SlotStopsVacuum));
     warnings
 }
 

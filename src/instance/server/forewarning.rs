@@ -4,7 +4,7 @@ use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use super::upstream::literal;
-use crate::policy::warnings::{Collations, Password, SlotUse};
+use crate::policy::warnings::{Collations, HeldRows, Password, SlotUse};
 use crate::sys::Deadline;
 
 /// One line for each slot, for [`slot`]. A slot that a standby copies from its primary, from version 17 on, is never
@@ -12,7 +12,8 @@ use crate::sys::Deadline;
 pub(crate) const SLOT_USE: &str = "select concat_ws(' ', slot_name, active, \
      greatest(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - restart_lsn, 0), \
      greatest((pg_control_checkpoint()).redo_lsn - restart_lsn, 0), least(pg_size_bytes(current_setting('max_wal_size')), \
-     pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) / 2)) as slot_use \
+     pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) / 2), \
+     greatest(age(xmin), age(catalog_xmin), 0), current_setting('autovacuum_freeze_max_age')) as slot_use \
      from pg_replication_slots slot \
      where not temporary and not (pg_is_in_recovery() and to_jsonb(slot) @> '{\"synced\": true}') order by slot_name";
 
@@ -92,7 +93,9 @@ pub(crate) fn slots(session: &Session, deadline: Deadline) -> Result<Vec<SlotUse
 
 /// Reads a value of [`SLOT_USE`].
 pub(crate) fn slot(line: &str) -> Option<SlotUse> {
-    let [name, active, retained, before_checkpoint, tolerated] = line.split(' ').collect::<Vec<_>>()[..] else {
+    let [name, active, retained, before_checkpoint, tolerated, age, freeze_age] =
+        line.split(' ').collect::<Vec<_>>()[..]
+    else {
         return None;
     };
     Some(SlotUse {
@@ -101,6 +104,7 @@ pub(crate) fn slot(line: &str) -> Option<SlotUse> {
         retained: retained.parse().ok()?,
         before_checkpoint: before_checkpoint.parse().ok()?,
         tolerated: tolerated.parse().ok()?,
+        rows: HeldRows { age: age.parse().ok()?, freeze_age: freeze_age.parse().ok()? },
     })
 }
 

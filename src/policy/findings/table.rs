@@ -187,6 +187,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("archive-gap", warnings::archive_gaps, "an archive that no failover has left a gap in"),
     issue("archive-behind", warnings::archive, "no WAL that waits long for the archive"),
     issue("slot-retains", warnings::slots, "no unused slot that retains WAL"),
+    issue("slot-stops-vacuum", warnings::old_xmins, "no unused slot with an old xmin"),
     issue("low-space", warnings::space, "free space and inodes for the data, the WAL and the tablespaces"),
     issue("certificate-expires", warnings::expiring_certificates, "certificates that last another 14 days"),
     issue(

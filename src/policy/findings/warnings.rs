@@ -9,10 +9,10 @@ use super::sheet::{Checked, Finding, Grade, Sheet};
 use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::setup::configuration::joining_slot;
 use crate::policy::warnings::{
-    ArchiveCause, ArchiveGap, Backlog, Holder, Lack, NotLoadedCause, Purpose, Report, Shortage, SlotUse, Warning,
-    is_much,
+    ArchiveCause, ArchiveGap, Backlog, Holder, Lack, NotLoadedCause, OldXmin, Purpose, Report, Shortage, SlotUse,
+    Warning, is_much,
 };
-use crate::types::{Moment, NodeName, for_shell, listed, quoted, size, span};
+use crate::types::{Moment, NodeName, SlotName, for_shell, listed, quoted, size, span};
 
 const READ_MONITORING: &str = "man pgbaton-monitoring";
 
@@ -110,6 +110,33 @@ pub(super) fn slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
     }
     Ok(())
+}
+
+/// The primary's answer counts here too.
+pub(super) fn old_xmins(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let asked = facts.forewarnings.slots_of_primary.as_ref();
+    if let Some((primary, slots)) = asked {
+        slots.iter().filter_map(SlotUse::old_xmin).for_each(|old| old_xmin(facts, primary, &old, sheet));
+    }
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts).filter(|(node, _)| asked.is_none_or(|(primary, _)| primary != *node)) {
+        if let Warning::SlotStopsVacuum(old) = warning {
+            old_xmin(facts, node, old, sheet);
+        }
+    }
+    Ok(())
+}
+
+fn old_xmin(facts: &Facts, node: &NodeName, OldXmin { slot, age }: &OldXmin, sheet: &mut Sheet) {
+    let cause = format!("the unused slot {slot} on {node} keeps VACUUM from the rows of the last {age} transactions");
+    let from = format!("FROM pg_replication_slots WHERE slot_name = {} AND NOT active", quoted(slot));
+    if SlotName::recognized(slot).is_some() {
+        let cause = format!("{cause}; bring its node back, or drop the slot, after which that node may need a clone");
+        sheet.warn(cause).on(node).cure(psql(facts, &[format!("SELECT pg_drop_replication_slot(slot_name) {from}")]));
+    } else {
+        let cause = format!("{cause}; start its consumer, or drop the slot");
+        sheet.warn(cause).on(node).see(psql(facts, &[format!("SELECT slot_name, xmin, catalog_xmin {from}")]));
+    }
 }
 
 fn forgotten_slot(facts: &Facts, node: &NodeName, slot: &SlotUse, sheet: &mut Sheet) {
