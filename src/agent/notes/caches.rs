@@ -454,6 +454,8 @@ pub(crate) struct SlotNotes {
     pub published: Option<String>,
     /// When the primary's hold was last read to decide about this node's own slot.
     pub name_asked_ms: Option<u64>,
+    /// When it was last read for slots that hold back `VACUUM`.
+    pub rows_asked_ms: Option<u64>,
     /// The replay position when the primary's hold was last read.
     pub looked_at: Option<String>,
     /// When reading it last found no usable hold.

@@ -13,7 +13,7 @@ use crate::instance::{Instance, Receiver, Session, SlotFacts, SqlError};
 use crate::policy::site::facts::StandbySite;
 use crate::policy::slots::plan::{left_behind, needs_look};
 use crate::policy::slots::primary_slot::{View, needs_published_hold};
-use crate::policy::slots::view::{KnownMembers, Volume, asks_for_members};
+use crate::policy::slots::view::{KnownMembers, Volume, asks_for_members, own_slots};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Hold, Lsn, Members, NodeName, Role, SlotName};
 
@@ -195,9 +195,11 @@ pub(super) fn refresh_hold(
     for_slots: bool,
 ) -> Option<Option<Hold>> {
     let for_name = wants_hold_for_name(keeper, not_streaming_for);
-    if !(for_slots || for_name) || failed_lately(keeper, READ_HOLD) {
+    let for_rows = wants_hold_for_rows(keeper);
+    if !(for_slots || for_name || for_rows) || failed_lately(keeper, READ_HOLD) {
         return None;
     }
+    keeper.notes.rows_asked_ms = for_rows.then(ms_since_boot).or(keeper.notes.rows_asked_ms);
     let word = wal_retention::read_hold(keeper.cluster, keeper.deadline.at_most(QUESTION));
     let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
@@ -211,6 +213,12 @@ pub(super) fn refresh_hold(
     }
     keeper.notes.look_failed_ms = word.is_none().then(ms_since_boot);
     Some(word)
+}
+
+/// A former primary's slots keep their `xmin`, however little WAL is written.
+fn wants_hold_for_rows(keeper: &Keeper<'_>) -> bool {
+    let holds_rows = own_slots(&keeper.facts.slots).iter().any(|own| own.slot.holds_rows && own.slot.user.is_none());
+    holds_rows && keeper.notes.rows_asked_ms.is_none_or(|asked| time_since(asked) >= BETWEEN_HOLD_READS / 4)
 }
 
 fn wants_hold_for_name(keeper: &Keeper<'_>, not_streaming_for: Duration) -> bool {
