@@ -211,6 +211,7 @@ fn look_after_standby(cx: &Context, session: &Session) -> Option<Condition> {
     follow::unless_streaming(cx, session);
     let condition = standby::look_after(cx, session);
     slots::maintain(cx, Role::Standby, session);
+    slots::copies::publish(cx, session);
     archiving::archive_past_partial(cx, session);
     condition
 }

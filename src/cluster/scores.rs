@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::table::SCORE;
+use super::table::SLOT_COPIES;
 use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
 use crate::sys::{Deadline, Pace, Program, ProgramError, Running};
 use crate::types::{NodeName, Score};
@@ -99,4 +100,13 @@ pub fn let_pacemaker_notice(cluster: &Cluster, scores: &[(NodeName, Score)], dea
         std::thread::sleep(Duration::from_millis(100));
     }
     are_there
+}
+
+/// How many usable failover slots each standby has published.
+pub(crate) fn read_slot_copies(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, u32)>, ClusterError> {
+    super::attributes::values(cluster, &SLOT_COPIES, deadline)
+}
+
+pub(crate) fn publish_slot_copies(cluster: &Cluster, count: u32, deadline: Deadline) -> Result<(), ClusterError> {
+    super::finish(super::attributes::begin_setting(cluster, &SLOT_COPIES, Some(&count), None), deadline)
 }

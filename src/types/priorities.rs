@@ -31,6 +31,15 @@ impl Priorities {
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &NodeName> {
         self.0.keys()
     }
+
+    /// The priorities under which a node with more usable failover slots comes first.
+    pub(crate) fn after_slots(mut self, slots: &BTreeMap<NodeName, u32>) -> Self {
+        let highest = self.0.values().copied().max().unwrap_or(1);
+        for (node, count) in slots {
+            self.0.insert(node.clone(), self.of(node).saturating_add(count.saturating_mul(highest)));
+        }
+        self
+    }
 }
 
 #[cfg(test)]
@@ -42,5 +51,13 @@ mod tests {
         let priorities = Priorities::parse("a=3, b:20;").unwrap();
         assert_eq!(["a", "b", "c"].map(|node| priorities.of(&node.parse().unwrap())), [3, 20, 1]);
         assert!(["a", "a=0", "a=-1", "=2", "a=high"].iter().all(|text| Priorities::parse(text).is_none()));
+    }
+
+    #[test]
+    fn a_standby_with_the_logical_slots_comes_before_any_priority() {
+        let [srv1, srv2, srv3]: [NodeName; 3] = ["srv1", "srv2", "srv3"].map(|name| name.parse().unwrap());
+        let slots = BTreeMap::from([(srv1.clone(), 0), (srv2.clone(), 1), (srv3.clone(), 1)]);
+        let priorities = Priorities::parse("srv1=9 srv2=2").unwrap().after_slots(&slots);
+        assert!(priorities.of(&srv2) > priorities.of(&srv3) && priorities.of(&srv3) > priorities.of(&srv1));
     }
 }

@@ -467,6 +467,11 @@ pub(crate) struct SlotNotes {
     pub written_name: Option<(String, String)>,
     /// What could not be done, with the time of the last try.
     pub refused: BTreeMap<String, u64>,
+    /// The number of usable failover slots that this standby has published.
+    pub published_copies: Option<u32>,
+    /// That of each standby, and when this primary has read them.
+    pub copies: BTreeMap<NodeName, u32>,
+    pub copies_read_ms: Option<u64>,
     /// When a slot was given up for lack of disk space.
     pub gave_up_ms: Option<u64>,
 }

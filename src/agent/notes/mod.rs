@@ -122,6 +122,7 @@ impl Notes {
         self.warnings.published_ms = None;
         self.warnings.due_ms = 0;
         self.clients.query_due_ms = 0;
+        self.slots.published_copies = None;
         (self.archiving.published, self.archiving.due_ms) = (None, 0);
         (self.published.timeline, self.about.published) = (None, false);
         self.published.oldest = self.published.oldest.take().map(|_| String::new());

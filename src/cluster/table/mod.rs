@@ -130,6 +130,14 @@ attributes! {
         effect: "Standbys retain no WAL for the archive, and a new primary archives only its own.",
     }
 
+    /// How many failover slots a subscriber could use on this standby.
+    SLOT_COPIES: u32 {
+        name: Around("pgbaton_slots-", ""),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+        effect: "The standby is not preferred for its logical slots.",
+    }
+
     /// The WAL that each node needs.
     HOLD: Hold {
         name: Suffix("hold"),

@@ -21,7 +21,7 @@ macro_rules! as_displayed {
     )*};
 }
 
-as_displayed!(Ballot, Extent, History, Hold, Lsn, Record, Score, String, Timeline);
+as_displayed!(Ballot, Extent, History, Hold, Lsn, Record, Score, String, Timeline, u32);
 
 impl Codec for NodeOrder {
     fn parse(text: &str) -> Option<Self> {

@@ -57,3 +57,7 @@ pub fn drop_original(session: &Session, name: &str, deadline: Deadline) -> Resul
     let sql = format!("select pg_drop_replication_slot(slot_name) {ORIGINALS} and slot_name = '{name}'");
     session.query(&sql, deadline).map(drop)
 }
+
+pub(crate) fn count_ready(session: &Session, deadline: Deadline) -> Result<u32, SqlError> {
+    Ok(u32::try_from(session.query(READY, deadline)?.len()).unwrap_or(u32::MAX))
+}

@@ -9,6 +9,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::{Notes, ScoreMemory};
 use crate::agent::steps::reachability;
 use crate::agent::steps::server::takeover;
+use crate::agent::steps::slots::copies;
 use crate::cluster::{ClusterError, members, scores};
 use crate::instance::process::progress;
 use crate::instance::server::standbys;
@@ -180,7 +181,7 @@ fn judge_by(
     barred.extend(reachability::without_score(&notes.reachability));
     let end = sending.end;
     let view = View { own, end, connected: &counted, scores: &scores, missing_for: &away_for, maxlag, barred: &barred };
-    let plan = plan_with(&view, &cx.request.parameters.failover_priority().unwrap_or_default());
+    let plan = plan_with(&view, &copies::refresh_priorities(cx, &mut notes.slots));
     log::debug!("verdict on the promotion scores: {plan:?}, from {view:?}");
     Ok(Judgement { scores, connected, healthy, maxlag, away_for, disqualifications, plan })
 }

@@ -3,6 +3,7 @@
 //! A failure is logged once as a warning and retried after [`keeper::RETRY`], so that neither the agent's log nor the
 //! server's fills up.
 
+pub(crate) mod copies;
 mod failover;
 pub(crate) mod keep_size;
 mod keeper;
