@@ -33,6 +33,8 @@ pub struct Memory {
     pub waits: Waits,
     /// The nodes whose stop was announced, and when.
     leaving: BTreeMap<NodeName, u64>,
+    /// Those of them that a command has released. Pacemaker tells of no start after that; a new sender does.
+    released: Nodes,
     /// When a handover was announced that the record had to be changed for. Monitors may run until the demotion.
     pub handover: Option<u64>,
     /// The configuration as it was last read; `None` if it must be read again.
@@ -76,6 +78,9 @@ impl Memory {
         let track = |node: &NodeName| (node.clone(), Track::after(self.tracks.get(node), node, look, (since, now)));
         self.tracks = others.map(track).collect();
         self.leaving.retain(|_, told| now.saturating_sub(*told) < LEAVING_MS);
+        let is_back = |node: &NodeName, told: u64| self.tracks.get(node).is_some_and(|it| it.is_connected_after(told));
+        self.leaving.retain(|node, told| !(self.released.contains(node) && is_back(node, *told)));
+        self.released.retain(|node| self.leaving.contains_key(node));
         self.handover.take_if(|told| now.saturating_sub(*told) >= LEAVING_MS);
         self.looked = Some((first, now));
         self.waits.observe(look, since)
@@ -132,6 +137,12 @@ impl Memory {
     /// Notes that these nodes are about to be stopped.
     pub fn note_leaving(&mut self, nodes: &[NodeName], now: u64) {
         self.leaving.extend(nodes.iter().map(|node| (node.clone(), now)));
+    }
+
+    /// Notes that a command is about to restart or clone this standby.
+    pub(crate) fn note_released(&mut self, node: &NodeName, now: u64) {
+        self.leaving.insert(node.clone(), now);
+        self.released.insert(node.clone());
     }
 
     /// Notes that these nodes were started.

@@ -124,6 +124,11 @@ impl Track {
         self.sender.is_some() && self.identity.has_question(self.since, now)
     }
 
+    /// Whether it has a sender that was first seen after this time.
+    pub(super) fn is_connected_after(&self, time: u64) -> bool {
+        self.sender.is_some() && self.since > time
+    }
+
     fn probation(&self) -> Duration {
         Duration::from_secs(self.losses.checked_sub(1).map_or(0, |earlier| (5 << earlier.min(4)).min(60)))
     }

@@ -45,7 +45,7 @@ fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
 
 /// The next monitors change the setting and the record.
 fn release(cx: &Context, standby: &NodeName) -> Reply {
-    cx.notes.change(|notes| notes.sync.note_leaving(std::slice::from_ref(standby), ms_since_boot()));
+    cx.notes.change(|notes| notes.sync.note_released(standby, ms_since_boot()));
     Reply::Done
 }
 
