@@ -7,7 +7,7 @@ use super::facts::Address;
 use crate::policy::constraints;
 use crate::policy::findings::cures::{modify, set_meta, set_property};
 use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Grade, Sheet};
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
 use crate::types::Follow;
 use crate::types::{excerpt, is_false, is_true, pacemaker_interval, pacemaker_score};
@@ -51,6 +51,25 @@ pub(crate) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
         sheet
             .warn("start-failure-is-fatal is true: one failed start keeps a node and its WAL out of the cluster")
             .cure(set_property("start-failure-is-fatal", "false"));
+    }
+    Ok(())
+}
+
+/// Before 2.1.7 the scheduler adds the promotion score when it places an instance.
+pub(crate) fn stickiness(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let numbers = facts.property("dc-version").split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
+    let version: Vec<_> = numbers.take(3).collect();
+    only_if(!version.is_empty() && version[..] < [2, 1, 7][..])?;
+    // The default for the instances of a clone.
+    let stickiness = Some(facts.meta("resource-stickiness")).filter(|it| !it.is_empty()).unwrap_or("1");
+    if pacemaker_score(stickiness) <= 1001 {
+        sheet
+            .warn(format!(
+                "resource-stickiness is {}, below the promotion scores: this Pacemaker may restart a healthy standby \
+                 when it recovers the primary",
+                excerpt(stickiness)
+            ))
+            .cure(set_meta(facts.resource(), "resource-stickiness", "2000"));
     }
     Ok(())
 }

@@ -115,6 +115,17 @@ pub(crate) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+pub(crate) fn fsync(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    if let Some(nodes) = facts.nodes_with("fsync", "off", sheet) {
+        sheet
+            .error(format!(
+                "fsync is off on {nodes}: fencing cuts the power, which may corrupt the data there and lose commits"
+            ))
+            .cure(facts.set("fsync", "on"));
+    }
+    Ok(())
+}
+
 pub(crate) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "max_slot_wal_keep_size";
     let wish = facts.parameters.slots().unwrap_or(UseSlots::No);

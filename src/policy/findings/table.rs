@@ -210,6 +210,7 @@ pub(crate) static TABLE: &[Row] = &[
         .forbids(&[TakeOver])
         .unless_ignored(),
     setup("rewindable", postgresql::rewindable, "checksums or wal_log_hints, and full_page_writes"),
+    setup("fsync", postgresql::fsync, "fsync on"),
     setup("slot-bound", postgresql::slot_bound, "a max_slot_wal_keep_size"),
     setup("slot-name", postgresql::slot_name, "no primary_slot_name that another node lacks")
         .forbids(&[TakeOver])
@@ -242,6 +243,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("durations", operations::durations, "actions that take at most half their timeout"),
     setup("start-failure", pacemaker::start_failure, "start-failure-is-fatal=false"),
     setup("thresholds", pacemaker::thresholds, "a migration-threshold above 1, and a failure-timeout"),
+    setup("stickiness", pacemaker::stickiness, "a resource-stickiness above the promotion scores"),
     setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
         .forbids(&[Demote])
         .unless_ignored(),
