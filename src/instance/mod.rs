@@ -83,6 +83,10 @@ impl Instance {
         &self.remarks
     }
 
+    pub(crate) fn parameters(&self) -> &Parameters {
+        &self.parameters
+    }
+
     /// The data directory.
     #[must_use]
     pub fn data_directory(&self) -> &Path {

@@ -47,6 +47,7 @@ pub(crate) struct ServerReadings {
     pub incomplete: Option<String>,
     pub certificates: Vec<Certificate>,
     pub not_loaded: Option<NotLoaded>,
+    pub unnamed: Option<Unnamed>,
     pub password: Option<Password>,
     pub collations: Collations,
 }
@@ -213,6 +214,13 @@ pub(crate) enum Purpose {
     Replication,
 }
 
+/// The server's certificate lacks a name under which the other nodes verify it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Unnamed {
+    pub path: String,
+    pub name: String,
+}
+
 /// The server presents another certificate than `ssl_cert_file` has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NotLoaded {
@@ -276,6 +284,7 @@ pub(crate) enum Warning {
     ArchivedInPart(String),
     CertificateExpires(Certificate),
     CertificateNotLoaded(NotLoaded),
+    CertificateLacksName(Unnamed),
     PasswordExpires(Password),
     SlotRetains(SlotUse),
     SlotStopsVacuum(OldXmin),
@@ -372,6 +381,7 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     warnings.extend(server.gap.clone().map(Warning::ArchiveGap));
     warnings.extend(server.certificates.iter().filter(|it| is_near(it.ends)).cloned().map(Warning::CertificateExpires));
     warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));
+    warnings.extend(server.unnamed.clone().map(Warning::CertificateLacksName));
     warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));
     warnings.extend(server.slots.iter().filter(|slot| slot.is_forgotten()).cloned().map(Warning::SlotRetains));
     warnings.extend(server.slots.iter().filter_map(SlotUse::old_xmin).map(Warning::SlotStopsVacuum));
@@ -463,6 +473,8 @@ pub(crate) struct CertificateMemory {
     pub in_use: Option<Examined>,
     /// The reload that loaded it, in milliseconds since the Unix epoch.
     pub loaded_ms: u64,
+    /// The certificate and the names that it was last checked for, and the first that it lacks.
+    pub names: Option<(u64, Vec<String>, Option<String>)>,
 }
 
 impl CertificateMemory {

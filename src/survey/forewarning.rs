@@ -9,10 +9,10 @@ use crate::instance::server::upstream;
 use crate::instance::wal::backlog;
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::warnings::{
-    ArchiveCause, Archiver, Certificate, CertificateMemory, NotLoaded, Purpose, Readings, ServerReadings,
+    ArchiveCause, Archiver, Certificate, CertificateMemory, NotLoaded, Purpose, Readings, ServerReadings, Unnamed,
 };
 use crate::sys::Deadline;
-use crate::types::Conninfo;
+use crate::types::{Conninfo, Follow, NodeName};
 
 /// Only threads and programs that can be left behind touch the disks, so this returns at the deadline.
 ///
@@ -59,6 +59,7 @@ fn of_server(
     add_server_certificate(instance, &configured, memory, &mut readings, deadline);
     if let Some(conninfo) = &conninfo {
         readings.certificates.extend(replication_certificate(instance, conninfo, memory, deadline));
+        readings.unnamed = lacking_name(instance, &configured, conninfo, memory, deadline);
     }
     Some(readings)
 }
@@ -105,6 +106,36 @@ fn add_server_certificate(
         ends,
     }));
     memory.server = Some(file);
+}
+
+/// The other nodes have the same `primary_conninfo`. Only `node prepare` is known to have them verify a node's own name.
+fn lacking_name(
+    instance: &Instance,
+    configured: &Configured,
+    conninfo: &Conninfo,
+    memory: &mut CertificateMemory,
+    deadline: Deadline,
+) -> Option<Unnamed> {
+    let (path, _) = configured.tls.as_ref().filter(|_| conninfo.get("sslmode") == Some("verify-full"))?;
+    let (path, parameters) = (instance.data_directory().join(path), instance.parameters());
+    let address = match parameters.follow() {
+        Ok(Follow::Conninfo) => conninfo.get("host").filter(|host| !host.contains(',')),
+        Ok(Follow::Promoted) | Err(_) => Some(parameters.site_address.as_str()),
+    };
+    let is_prepared = path.components().any(|part| part.as_os_str().to_string_lossy().starts_with("pgbaton-tls"));
+    let own = conninfo.get("application_name").filter(|name| is_prepared && *name != NodeName::OTHER_SITE);
+    let names: Vec<_> = address.into_iter().chain(own).filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    let identity = memory.server.as_ref().filter(|file| file.ends.is_some())?.identity;
+    if memory.names.as_ref().is_none_or(|(of, checked, _)| (*of, checked) != (identity, &names)) {
+        let mut lacking = None;
+        for name in &names {
+            if lacking.is_none() && !validity::has_name(instance, &path, name, deadline)? {
+                lacking = Some(name.clone());
+            }
+        }
+        memory.names = Some((identity, names, lacking));
+    }
+    Some(Unnamed { path: text(&path), name: memory.names.as_ref()?.2.clone()? })
 }
 
 /// libpq reads the file at each connection, so it needs no reload.

@@ -188,6 +188,19 @@ fn end_in(printed: &str) -> Option<Moment> {
     format!("{year}-{month:02}-{day:0>2}T{time}Z").parse().ok()
 }
 
+/// Whether libpq would accept the certificate for this host; `None` if `openssl` does not tell. From version 15 on it
+/// compares an address with the certificate's addresses too.
+pub(crate) fn has_name(instance: &Instance, certificate: &Path, name: &str, deadline: Deadline) -> Option<bool> {
+    let matches = |option: &str| {
+        let x509 = Program::new("openssl").owned_by(&instance.owner().ok()?).args(["x509", "-noout", option, name]);
+        let said = x509.arg("-in").arg(certificate).output(deadline).ok()?.stdout;
+        said.contains("match certificate").then(|| !said.contains("does NOT match"))
+    };
+    let reads_addresses = super::data_directory::major_version(instance).is_some_and(|major| major >= 15);
+    let is_address = reads_addresses && name.parse::<std::net::IpAddr>().is_ok();
+    Some(matches("-checkhost")? || (is_address && matches("-checkip")?))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

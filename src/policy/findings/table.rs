@@ -197,6 +197,9 @@ pub(crate) static TABLE: &[Row] = &[
     )
     .forbids(ANY_STOP)
     .unless_ignored(),
+    issue("certificate-lacks-name", warnings::unnamed_certificates, "certificates with the names that standbys verify")
+        .forbids(&[TakeOver])
+        .unless_ignored(),
     issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days")
         .forbids(&[Restart, Demote])
         .unless_ignored(),

@@ -1,5 +1,5 @@
 //! What will lead to an outage unless somebody acts. The nodes have applied the thresholds of
-//! [`crate::policy::warnings`] already. Only an expired password and an unusable certificate forbid anything.
+//! [`crate::policy::warnings`] already. Only an expired password and a wrong certificate forbid anything.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::setup::configuration::joining_slot;
 use crate::policy::warnings::{
     ArchiveCause, ArchiveGap, Backlog, Holder, Lack, NotLoadedCause, OldXmin, Purpose, Report, Shortage, SlotUse,
-    Warning, is_much,
+    Unnamed, Warning, is_much,
 };
 use crate::types::{Moment, NodeName, SlotName, for_shell, listed, quoted, size, span};
 
@@ -272,6 +272,20 @@ pub(super) fn unloaded_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked
                 sheet.add(grade, unusable(why)).about(node).see(reload);
             }
         }
+    }
+    Ok(())
+}
+
+pub(super) fn unnamed_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::CertificateLacksName(Unnamed { path, name }) = warning else { continue };
+        let cause = format!(
+            "the certificate on {node} is not valid for {name}, so standbys would refuse that server; have {path} \
+             issued with that name, and then reload"
+        );
+        let show = format!("openssl x509 -noout -subject -ext subjectAltName -in {}", for_shell(path));
+        sheet.error(cause).about(node).on(node).see(show);
     }
     Ok(())
 }
