@@ -443,6 +443,9 @@ impl<'a> Plan<'a> {
         for (name, value) in resources::PROPERTIES {
             resources::set_property(runner, &self.cib, name, value)?;
         }
+        if self.foundation.sbd.is_none() && sbd.is_none() {
+            resources::reset_when_fenced(runner, &self.cib)?;
+        }
         if self.adopts {
             units::release(server, runner)?;
             return self.add_database(runner, resource);

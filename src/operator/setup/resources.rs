@@ -112,6 +112,15 @@ pub(super) fn set_property(runner: &Runner, cib: &Cib, name: &str, value: &str) 
     runner.run(&format!("set {name}={value}"), set)
 }
 
+/// A node that boots before the others have missed it hears of its own fencing. By default Pacemaker then ends there for
+/// good; SBD would reset it. An administrator's own choice stays.
+pub(super) fn reset_when_fenced(runner: &Runner, cib: &Cib) -> Result<(), Error> {
+    if ["fence-reaction", "fencing-reaction"].iter().any(|name| cib.property(name).is_some()) {
+        return Ok(());
+    }
+    set_property(runner, cib, "fence-reaction", "panic")
+}
+
 /// With the ids that pcs would give.
 pub(super) fn set(owner: &str, tag: &str, pairs: &[(&str, impl AsRef<str>)]) -> Element {
     let id = format!("{owner}-{tag}");

@@ -21,6 +21,8 @@ const BOOT_LIMIT: Duration = Duration::from_secs(10);
 const TOKEN_COEFFICIENT: u64 = 650;
 /// The others may wait for a quorum device's vote before they look at who is lost (seen: 13 s).
 const SELF_TEST_BESIDE_DEVICE: Duration = Duration::from_secs(20);
+/// A device asks for the state of the power until that is off.
+const CONFIRMING: Duration = Duration::from_secs(1);
 /// After a reset by SBD the node is back as soon as a virtual machine, which `SBD_DELAY_START` has to make up for.
 const QUICK_SELF_TEST: Duration = Duration::from_secs(2);
 
@@ -95,7 +97,12 @@ impl Board {
     /// Takes the power and answers; the node boots after [`Self::self_test`], as real machines do. One that the others have
     /// lost already boots at once.
     pub(super) fn reboot(self: &Arc<Self>, name: &str) -> Result<String> {
-        self.off_for(name, self.self_test())
+        let was_on = self.outlet(name)?.has_power();
+        let answer = self.off_for(name, self.self_test());
+        if was_on {
+            std::thread::sleep(CONFIRMING);
+        }
+        answer
     }
 
     /// Between a fenced node's power and its first program. Longer than Corosync's token and consensus timeouts together:
