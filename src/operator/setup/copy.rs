@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use super::fetching::{Backup, Fetching};
 use super::machine::{self, Machine};
 use super::manager::Manager;
+use super::mount_point::{self, UNFINISHED, contents, is_fixed};
 use super::runner::{Call, Runner, soon};
 use super::running_standby::Adoption;
 use super::server::{NODE_FILE, Server};
@@ -25,7 +26,7 @@ use crate::instance::prepared::tls_directory;
 use crate::instance::wal::archive_status::COPY_LABEL;
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::{SLOT_BOUND, copying_slot, joining_slot, setting_line, without_lines};
-use crate::sys::{is_mount_point, now};
+use crate::sys::now;
 use crate::types::{Conninfo, size};
 
 /// The agent's files next to a data directory, which must not be taken for those of the new one.
@@ -197,7 +198,8 @@ impl Plan<'_> {
     }
 
     fn unfinished(&self) -> PathBuf {
-        suffixed(&self.primary.data, ".pgbaton-unfinished")
+        let data = &self.primary.data;
+        if is_fixed(data) { data.join(UNFINISHED) } else { suffixed(data, UNFINISHED) }
     }
 
     /// The directories that the copy fills besides the data directory.
@@ -208,7 +210,7 @@ impl Plan<'_> {
     /// What an interrupted copy has left in them. They were empty when it began.
     fn leftovers(&self) -> Vec<PathBuf> {
         let unfinished = self.unfinished();
-        if !unfinished.exists() || self.primary.data.exists() {
+        if !unfinished.exists() || self.server.paths.exists() {
             return Vec::new();
         }
         let below = |directory: &Path| entries(directory).iter().map(|name| directory.join(name)).collect::<Vec<_>>();
@@ -224,11 +226,9 @@ impl Plan<'_> {
 
     fn check_room(&self) -> Result<(), Error> {
         let Description { data, bytes, .. } = &self.primary;
-        if is_mount_point(data) || data.is_symlink() {
+        if is_fixed(data) && !self.server.passes_test("-O", data) {
             let data = data.display();
-            return Err(refused(format!(
-                "{data} is a mount point or a link, and cannot be replaced; mount or link its parent"
-            )));
+            return Err(refused(format!("{data} is a mount point or a link, and is not postgres's own; chown it")));
         }
         for directory in self.outside() {
             if let Some(parent) = self.server.unwritable(directory) {
@@ -292,11 +292,18 @@ impl Plan<'_> {
         );
         runner.run(&format!("have {host} forget any earlier copy"), source.psql().input(&release))?;
         if unfinished.exists() {
-            let remove = self.as_owner("rm").args(["-rf", "--one-file-system"]).args(self.leftovers()).arg(&unfinished);
+            // Whatever lies beside it in a data directory has been moved out of it.
+            let moved = if unfinished.starts_with(data) { contents(data) } else { Vec::new() };
+            let remove = self.as_owner("rm").args(["-rf", "--one-file-system"]).args(self.leftovers());
+            let remove = remove.args(moved).arg(&unfinished);
             runner.run("remove an unfinished copy", remove)?;
         }
         let aside = suffixed(data, &format!("{ASIDE}-{}", now().as_secs()));
-        for suffix in [""].iter().chain(&BESIDE).filter(|suffix| suffixed(data, suffix).exists()) {
+        if is_fixed(data) {
+            mount_point::empty(runner, &self.server, &aside)?;
+        }
+        let whole = if is_fixed(data) { None } else { Some(&"") };
+        for suffix in whole.into_iter().chain(&BESIDE).filter(|suffix| suffixed(data, suffix).exists()) {
             let (from, to) = (suffixed(data, suffix), suffixed(&aside, suffix));
             runner.run(
                 &format!("keep what is there as {}", to.display()),
@@ -331,7 +338,12 @@ impl Plan<'_> {
             self.make_standby(data)?;
         } else {
             self.make_standby(&self.unfinished())?;
-            runner.run("put the copy in place", self.as_owner("mv").arg("-T").args([&self.unfinished(), data]))?;
+            if !is_fixed(data) {
+                runner.run("put the copy in place", self.as_owner("mv").arg("-T").args([&self.unfinished(), data]))?;
+            }
+        }
+        if is_fixed(data) && (!is_in_place || self.unfinished().exists()) {
+            mount_point::fill(runner, server, &self.unfinished())?;
         }
         self.outside().chain([data.as_path()]).try_for_each(|directory| machine::restore_labels(runner, directory))?;
         let rename = finishing(copying, joining);

@@ -17,6 +17,7 @@ mod first;
 mod foundation;
 mod machine;
 mod manager;
+mod mount_point;
 mod prepare;
 mod remove;
 mod resources;
