@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::copy_command::CopyCommand;
 use super::fencing::{Circumstances, Fence};
 use super::foundation::{self, Equipment};
+use super::links::Links;
 use super::machine::{self, plain_name};
 use super::resources::{self, Addition, joining_ban};
 use super::runner::soon;
@@ -34,6 +35,8 @@ pub(super) struct Arguments {
     fence: Fence,
     #[command(flatten)]
     tool: Choice,
+    #[command(flatten)]
+    links: Links,
     /// Its zone, if the resource has sync_zone
     #[arg(long)]
     zone: Option<String>,
@@ -73,7 +76,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
                 check_votes(runner, size)?;
             }
             let devices = arguments.fence.check(runner, cib, nodes, circumstances)?;
-            let stack = arguments.tool.check(here, nodes)?;
+            let stack = arguments.tool.check(here, nodes)?.with_links(&arguments.links, nodes)?;
             stack.check_ssh()?;
             stack.check_equipment(nodes, equipment)?;
             devices.create(runner)?;

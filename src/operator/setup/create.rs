@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::copy_command::CopyCommand;
 use super::fencing::{Circumstances, Fence, NewDevices};
 use super::foundation::{Equipment, Foundation, Foundations};
+use super::links::Links;
 use super::machine::{self, Belonging, plain_name};
 use super::manager::Manager;
 use super::resources::{self, Addition, Layout, joining_ban};
@@ -59,6 +60,8 @@ pub struct Arguments {
     cluster: Option<NodeName>,
     #[command(flatten)]
     tool: Choice,
+    #[command(flatten)]
+    links: Links,
     #[command(flatten)]
     location: Location,
     /// How long to wait for the standbys
@@ -404,7 +407,7 @@ impl<'a> Plan<'a> {
             check_database(first, arguments)?;
         }
         validate(here, &parameters)?;
-        let stack = arguments.tool.check(here, &new)?;
+        let stack = arguments.tool.check(here, &new)?.with_links(&arguments.links, &new)?;
         stack.check_equipment(&new, foundation.equipment())?;
         // Remote nodes are only in the status.
         let known = cib.root.at("status/node_state").into_iter().filter_map(|it| it.get("uname").parse().ok());

@@ -7,6 +7,7 @@
 use std::path::Path;
 
 use super::foundation::{Equipment, Foundation};
+use super::links::Links;
 use super::machine::{self, COROSYNC_CONF};
 use super::runner::{Call, Runner, soon};
 use super::sbd::{Devices, Sbd};
@@ -60,7 +61,7 @@ pub(super) fn check(here: &NodeName, new: &[NodeName]) -> Result<(), Error> {
     let needs_more = |file: String| !corosync::is_plain(&file) || Path::new("/etc/csync2/key_hagroup").exists();
     match new.first().filter(|_| read().is_ok_and(needs_more)) {
         Some(node) => Err(refused(format!(
-            "this cluster has further links or csync2; run crm cluster join on {node}, and then this command"
+            "this cluster uses multicast or csync2; run crm cluster join on {node}, and then this command"
         ))),
         None => Ok(()),
     }
@@ -97,17 +98,29 @@ fn reconfigure(runner: &Runner, text: &str, others: &[&NodeName]) -> Result<(), 
     runner.run("reload Corosync", Call::of("crm corosync reload"))
 }
 
-pub(super) fn form(runner: &Runner, name: &str, here: &NodeName, nodes: &[NodeName]) -> Result<(), Error> {
+pub(super) fn form(
+    runner: &Runner,
+    name: &str,
+    here: &NodeName,
+    nodes: &[NodeName],
+    links: &Links,
+) -> Result<(), Error> {
     let version = Program::in_path("corosync").arg("-v").run(soon()).map_err(refused)?;
+    let nodes: Vec<_> = nodes.iter().map(|node| (node.clone(), links.of(node))).collect();
+    let transport = corosync::transport(&version);
+    if transport != "knet" && nodes.iter().any(|(_, links)| !links.is_empty()) {
+        return Err(refused("this Corosync has no knet, which further links need; leave out --link"));
+    }
     disable_sbd(runner, here, here)?;
     runner.run("make Corosync's key", Call::of("corosync-keygen"))?;
-    write(runner, &corosync::new(name, corosync::transport(&version), nodes))
+    write(runner, &corosync::new(name, transport, &nodes))
 }
 
 /// Sets this node up, and makes the others like it.
 pub(super) fn equip(runner: &Runner, here: &NodeName, nodes: &[NodeName], wanted: &Foundation) -> Result<(), Error> {
     // In a dry run, the cluster may not have been formed.
-    let unformed = || corosync::new("pgcluster", "knet", nodes);
+    let unlinked: Vec<_> = nodes.iter().map(|node| (node.clone(), Vec::new())).collect();
+    let unformed = || corosync::new("pgcluster", "knet", &unlinked);
     let file = read().or_else(|error| if runner.is_dry() { Ok(unformed()) } else { Err(error) })?;
     if let Some(host) = wanted.new_quorum_device() {
         certify(runner, host, corosync::name(&file))?;
@@ -213,8 +226,8 @@ pub(super) fn stop(runner: &Runner, here: &NodeName, nodes: &[NodeName]) -> Resu
     Ok(())
 }
 
-pub(super) fn add(runner: &Runner, node: &NodeName, others: &[&NodeName]) -> Result<(), Error> {
-    reconfigure(runner, &corosync::with(&read()?, node), others)
+pub(super) fn add(runner: &Runner, node: &NodeName, links: &Links, others: &[&NodeName]) -> Result<(), Error> {
+    reconfigure(runner, &corosync::with(&read()?, node, &links.of(node)), others)
 }
 
 pub(super) fn remove(runner: &Runner, up: &[NodeName], all: &[NodeName], others: &[&NodeName]) -> Result<(), Error> {

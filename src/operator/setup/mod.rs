@@ -15,6 +15,7 @@ mod fencing;
 mod fetching;
 mod first;
 mod foundation;
+mod links;
 mod machine;
 mod manager;
 mod mount_point;

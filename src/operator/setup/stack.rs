@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::foundation::{Equipment, Foundation};
+use super::links::Links;
 use super::machine::has_program;
 use super::runner::{Call, Runner, soon};
 use super::sbd::Devices;
@@ -36,6 +37,7 @@ pub(super) struct Stack {
     tool: Tool,
     here: NodeName,
     password: Option<String>,
+    links: Links,
 }
 
 impl Choice {
@@ -50,7 +52,7 @@ impl Choice {
             crmsh::check(here, new)?;
         }
         let password = (tool == Tool::Pcs && !new.is_empty()).then(|| secrets::CLUSTER.read()).transpose()?;
-        Ok(Stack { tool, here: here.clone(), password })
+        Ok(Stack { tool, here: here.clone(), password, links: Links::default() })
     }
 }
 
@@ -93,6 +95,12 @@ fn for_pcs(devices: &Devices) -> Vec<String> {
 }
 
 impl Stack {
+    /// For the `new` nodes, which get these links.
+    pub(super) fn with_links(self, links: &Links, new: &[NodeName]) -> Result<Self, Error> {
+        links.check(new)?;
+        Ok(Stack { links: links.clone(), ..self })
+    }
+
     /// crmsh needs ssh to every node that is online.
     pub(super) fn check_ssh(&self) -> Result<(), Error> {
         if self.tool == Tool::Pcs {
@@ -136,10 +144,10 @@ impl Stack {
     /// Forms a cluster, and does not start it.
     pub(super) fn form(&self, runner: &Runner, name: &str, nodes: &[NodeName]) -> Result<(), Error> {
         if self.tool == Tool::Crmsh {
-            return crmsh::form(runner, name, &self.here, nodes);
+            return crmsh::form(runner, name, &self.here, nodes, &self.links);
         }
         self.authenticate(runner, nodes)?;
-        let setup = Call::of("pcs cluster setup").arg(name).args(names(nodes));
+        let setup = Call::of("pcs cluster setup").arg(name).args(nodes.iter().flat_map(|it| self.links.for_pcs(it)));
         runner.run("form the cluster", setup.args(["totem", &format!("token={TOKEN}")]))
     }
 
@@ -168,10 +176,11 @@ impl Stack {
     pub(super) fn join(&self, runner: &Runner, node: &NodeName, equipment: Equipment<'_>) -> Result<(), Error> {
         let (nodes, sbd) = (std::slice::from_ref(node), equipment.sbd);
         if self.tool == Tool::Crmsh {
-            crmsh::add(runner, node, &self.others(&configured()?, nodes))?;
+            crmsh::add(runner, node, &self.links, &self.others(&configured()?, nodes))?;
         } else {
             self.authenticate(runner, nodes)?;
-            let add = Call::of("pcs cluster node add").arg(node.as_str()).args(sbd.into_iter().flat_map(for_pcs));
+            let add =
+                Call::of("pcs cluster node add").args(self.links.for_pcs(node)).args(sbd.into_iter().flat_map(for_pcs));
             runner.run(&format!("add {node} to the cluster"), add)?;
         }
         self.start(runner, nodes, equipment)

@@ -12,21 +12,27 @@ pub(crate) fn transport(version: &str) -> &'static str {
 }
 
 /// What `pcs cluster setup` would write.
-pub(crate) fn new(cluster: &str, transport: &str, nodes: &[NodeName]) -> String {
+pub(crate) fn new(cluster: &str, transport: &str, nodes: &[(NodeName, Vec<String>)]) -> String {
     let empty = format!(
         "totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: {transport}\n    token: {TOKEN}\n    \
          crypto_cipher: aes256\n    crypto_hash: sha256\n}}\nnodelist {{\n}}\n\
          quorum {{\n    provider: corosync_votequorum\n}}\nlogging {{\n    to_syslog: yes\n}}\n"
     );
-    nodes.iter().fold(empty, |text, node| with(&text, node))
+    nodes.iter().fold(empty, |text, (node, links)| with(&text, node, links))
 }
 
-/// Whether a name is all that a new node needs: one link by unicast.
+/// Whether its addresses are all that a new node needs, as with unicast.
 pub(crate) fn is_plain(file: &str) -> bool {
-    let is_special = |line| {
-        value(line, "ring1_addr").is_some() || value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu")
-    };
-    !file.lines().any(is_special)
+    !file.lines().any(|line| value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu"))
+}
+
+/// The numbers of the links beside the first, which need not be consecutive.
+fn link_numbers(file: &str) -> Vec<u8> {
+    (1..8).filter(|number| find(file, &format!("ring{number}_addr")).is_some()).collect()
+}
+
+pub(crate) fn further_links(file: &str) -> usize {
+    link_numbers(file).len()
 }
 
 pub(crate) fn name(file: &str) -> &str {
@@ -74,15 +80,18 @@ fn with_in_quorum(file: &str, addition: &str) -> String {
     file.lines().filter(stays).map(|line| line.to_owned() + &ending(line)).collect()
 }
 
-/// The node comes last, with the next id.
-pub(crate) fn with(file: &str, node: &NodeName) -> String {
+/// The node comes last, with the next id, and these addresses on the further links.
+pub(crate) fn with(file: &str, node: &NodeName, links: &[String]) -> String {
+    let numbers = Some(link_numbers(file)).filter(|it| !it.is_empty()).unwrap_or_else(|| (1..8).collect());
+    let links = numbers.iter().zip(links).map(|(number, host)| format!("        ring{number}_addr: {host}\n"));
+    let links = links.collect::<Vec<_>>().concat();
     let mut parts = parts_without(file, node);
     let ids = parts.iter().flat_map(|part| part.lines()).filter_map(|line| value(line, "nodeid")?.parse::<u64>().ok());
     let id = ids.max().unwrap_or(0) + 1;
     let place = parts.iter().rposition(|part| opens(part, "node") || opens(part, "nodelist")).map_or(0, |at| at + 1);
     parts.insert(
         place,
-        format!("    node {{\n        ring0_addr: {node}\n        name: {node}\n        nodeid: {id}\n    }}"),
+        format!("    node {{\n        ring0_addr: {node}\n{links}        name: {node}\n        nodeid: {id}\n    }}"),
     );
     joined(&parts)
 }
@@ -138,19 +147,32 @@ fn joined(parts: &[String]) -> String {
 mod tests {
     use super::*;
 
+    fn of(nodes: &[NodeName]) -> String {
+        new("a", "knet", &nodes.iter().map(|node| (node.clone(), Vec::new())).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn a_new_node_gets_the_links_that_the_others_have() {
+        let [one, two]: [NodeName; 2] = ["srv1", "srv2"].map(|name| name.parse().unwrap());
+        let file = new("a", "knet", &[(one, vec!["srv1-b".to_owned()])]);
+        assert!(file.contains("ring1_addr: srv1-b\n") && further_links(&file) == 1, "{file}");
+        let file = with(&file.replace("ring1", "ring3"), &two, &["srv2-b".to_owned()]);
+        assert!(file.contains("ring0_addr: srv2\n        ring3_addr: srv2-b\n"), "{file}");
+    }
+
     #[test]
     fn only_that_very_node_comes_and_goes() {
         let nodes: [NodeName; 3] = ["a1", "b", "a"].map(|name| name.parse().unwrap());
-        let (two, three) = (new("a", "knet", &nodes[..2]), new("a", "knet", &nodes));
+        let (two, three) = (of(&nodes[..2]), of(&nodes));
         assert!(two.contains("two_node: 1") && !three.contains("two_node"));
         assert_eq!(super::nodes(&three), nodes);
         assert_eq!(without(&three, &nodes[2]), two);
-        assert_eq!(with(&three, &nodes[2]), three);
-        assert!(with(&without(&three, &nodes[0]), &nodes[0]).contains("nodeid: 4"));
+        assert_eq!(with(&three, &nodes[2], &[]), three);
+        assert!(with(&without(&three, &nodes[0]), &nodes[0], &[]).contains("nodeid: 4"));
         let with_device = three.replace("quorum {", "quorum {\nexpected_votes: 4\ndevice {\n}");
         let rest = without(&with_device, &nodes[0]);
         assert!(!rest.contains("two_node") && !rest.contains("expected_votes"));
-        assert!(is_plain(&three) && !is_plain(&three.replace("nodeid", "ring1_addr")));
+        assert!(is_plain(&three) && !is_plain(&three.replace("knet", "udp")));
     }
 
     #[test]
@@ -163,7 +185,7 @@ mod tests {
     #[test]
     fn a_quorum_device_or_a_tie_breaker_replaces_two_node() {
         let nodes: [NodeName; 3] = ["a", "b", "c"].map(|name| name.parse().unwrap());
-        let (two, three) = (new("a", "knet", &nodes[..2]), with_tie_breaker(&new("a", "knet", &nodes)));
+        let (two, three) = (of(&nodes[..2]), with_tie_breaker(&of(&nodes)));
         let beside_device = with_device(&two, &nodes[2]);
         assert!(has_device(&beside_device) && !has_device(&two) && !beside_device.contains("two_node"));
         assert_eq!(with_tie_breaker(&three), three);

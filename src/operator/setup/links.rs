@@ -1,0 +1,63 @@
+//! Further links of Corosync. The first is by the node's name.
+
+use std::net::ToSocketAddrs;
+
+use super::machine;
+use crate::operator::error::{Error, refused};
+use crate::policy::setup::corosync;
+use crate::types::NodeName;
+
+// clap would show a doc comment as the command's description.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(super) struct Links {
+    /// A new node's address on a further Corosync link, with %n for its name; repeatable
+    #[arg(long = "link", value_name = "HOST", value_parser = pattern)]
+    patterns: Vec<String>,
+}
+
+/// It becomes a line of `corosync.conf`.
+fn pattern(text: &str) -> Result<String, &'static str> {
+    let is_plain = text.replace("%n", "").chars().all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c));
+    (is_plain && !text.is_empty()).then(|| text.to_owned()).ok_or("give a host name like %n-heartbeat, or an address")
+}
+
+impl Links {
+    pub(super) fn of(&self, node: &NodeName) -> Vec<String> {
+        self.patterns.iter().map(|pattern| pattern.replace("%n", node.as_str())).collect()
+    }
+
+    /// The node as pcs takes it.
+    pub(super) fn for_pcs(&self, node: &NodeName) -> Vec<String> {
+        let mut words = vec![node.to_string()];
+        if !self.patterns.is_empty() {
+            words.extend([node.to_string()].into_iter().chain(self.of(node)).map(|host| format!("addr={host}")));
+        }
+        words
+    }
+
+    /// Every node has as many links as the others, each with an address of its own.
+    pub(super) fn check(&self, new: &[NodeName]) -> Result<(), Error> {
+        let (given, present) = (self.patterns.len(), corosync::further_links(&machine::corosync_conf()));
+        if !new.is_empty() && !machine::members().is_empty() && given != present {
+            return Err(refused(format!(
+                "Corosync has {} links, and the new node would have {}; give --link for each but the first",
+                present + 1,
+                given + 1
+            )));
+        }
+        let mut taken = Vec::new();
+        for host in new.iter().flat_map(|node| [vec![node.to_string()], self.of(node)].concat()).filter(|_| given > 0) {
+            let found = (host.as_str(), 0).to_socket_addrs().ok().and_then(|mut all| all.next());
+            let Some(address) = found.map(|it| it.ip()).filter(|address| !address.is_loopback()) else {
+                return Err(refused(format!(
+                    "{host} resolves to no network address; add it to /etc/hosts on all nodes"
+                )));
+            };
+            if taken.contains(&address) {
+                return Err(refused(format!("{host} is {address}, like another link or node; put %n into --link")));
+            }
+            taken.push(address);
+        }
+        Ok(())
+    }
+}
