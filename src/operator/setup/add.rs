@@ -22,6 +22,7 @@ use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::setup::configuration::joining_slot;
 use crate::policy::setup::membership::permit_change;
+use crate::policy::site::facts::follows_other_site;
 use crate::types::NodeName;
 
 /// Add a prepared machine as a standby; run it on a node of the cluster
@@ -99,7 +100,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             let set = ["--node", node.as_str(), "--name", &attribute, "--update", zone];
             runner.run(&format!("put {node} in its zone"), Call::of("crm_attribute --type nodes").args(set))?;
         }
-        standbys::admit(runner, &context.options, clone, (nodes, false), arguments.wait)?;
+        standbys::admit(runner, &context.options, clone, (nodes, follows_other_site(&overview)), arguments.wait)?;
         Ok(format!("{node} streams. Next, on that node: {} doctor", context.program()))
     })
 }
@@ -117,7 +118,8 @@ fn check_new(overview: &Overview, node: &NodeName) -> Result<(), Error> {
     let instances = overview.status.members.iter().filter(|member| member.role.is_some()).count();
     let limit = overview.definition.meta.get("clone-max").and_then(|it| it.parse::<usize>().ok());
     let usable = format!("{} AND NOT active AND wal_status <> 'lost'", standbys::named(&[joining_slot(node)]));
-    let is_primary = |name: &NodeName| overview.leader().is_some_and(|primary| primary.name == *name);
+    // A standby site has only copies of its standby leader.
+    let is_primary = |name: &NodeName| overview.leader().map_or(follows_other_site(overview), |it| it.name == *name);
     Err(refused(if !overview.status.has_fencing {
         "fencing is switched off; see pgbaton doctor".to_owned()
     } else if overview.status.member(node.as_str()).is_some() || overview.holds_commits(node) {
@@ -138,7 +140,8 @@ fn copy_command(overview: &Overview, node: &NodeName) -> CopyCommand {
     let parameters = overview.definition.parameters();
     let instance = Instance::new(&parameters, &overview.definition.resource);
     let conninfo = upstream::read_from_files(&instance, soon()).ok().and_then(|upstream| upstream.conninfo.ok());
-    let primary = overview.leader().map_or("PRIMARY", |primary| primary.address.as_str());
+    let otherwise = if follows_other_site(overview) { &parameters.site_address } else { "PRIMARY" };
+    let primary = overview.leader().map_or(otherwise, |primary| primary.address.as_str());
     let role = conninfo.as_ref().and_then(|conninfo| conninfo.get("user"));
     CopyCommand::new(primary, parameters.pgport().unwrap_or(5432), role).for_node(node, instance.owner().ok().as_ref())
 }

@@ -118,10 +118,12 @@ fn own_conninfo(machine: &Machine, primary: &Description, host: &str, wish: Wish
     if primary.is_this_machine || conninfo.get("application_name") == Some(machine.name.as_str()) {
         return Err(refused(format!("{host} is this machine, or has its name; use --from on the other nodes")));
     }
+    let is_standby_leader = primary.is_standby_leader();
     let conninfo = conninfo.with("application_name", machine.name.as_str());
     Ok(match (wish.site_address, primary.site_address.filter(|_| primary.is_standby)) {
         (Some(_), _) => conninfo.with("host", host),
         (None, Some(address)) => conninfo.with("host", &address.to_string()),
+        (None, None) if is_standby_leader => conninfo.with("host", host).without(&["hostaddr"]),
         (None, None) => conninfo,
     })
 }
@@ -143,7 +145,8 @@ impl Plan<'_> {
                 || config.starts_with(data)
                 || self.primary.conninfo_file.iter().chain([config]).all(|it| it.starts_with(data) || it.exists())
         };
-        let leads_this_site = self.primary.site_address.is_some() && self.wish.site_address.is_none();
+        let leads_this_site = (self.primary.site_address.is_some() || self.primary.is_standby_leader())
+            && self.wish.site_address.is_none();
         let was_started_here = is_done && self.wish.site_address.is_some();
         Err(refused(if self.primary.is_standby && !leads_this_site {
             format!("{host} is a standby; name the primary, or its virtual address")

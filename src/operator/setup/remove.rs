@@ -19,6 +19,7 @@ use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::policy::setup::membership::permit_removal;
+use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, SlotName, listed};
 
 /// Remove nodes, alive or dead; their data directories stay
@@ -129,10 +130,13 @@ fn check_known(cib: &Cib, resources: &[Options], node: &NodeName) -> Result<(), 
 /// The disqualification is the last that the primary writes about an absent node, and would come too late otherwise.
 fn still_counts(overview: &Overview, node: &NodeName) -> Option<String> {
     let member = overview.status.member(node.as_str());
-    Some(if overview.leader().is_none() {
+    let is_standby_site = follows_other_site(overview);
+    Some(if overview.leader().is_none() && !is_standby_site {
         "there is no primary".to_owned()
     } else if member.is_some_and(|it| it.role.is_some() || it.doing.is_some() || it.presence == Presence::Unclean) {
         format!("the instance on {node} has not stopped")
+    } else if is_standby_site {
+        return None;
     } else if overview.holds_commits(node) {
         format!("{node} is in the record of synchronous commits")
     } else if overview.durable.record.as_ref().is_some_and(|record| record.primary == *node) {

@@ -12,6 +12,7 @@ use super::tls::Identity;
 use crate::instance::prepared::filled_tls_directory;
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::Encryption;
+use crate::policy::site::upstream::is_for_other_site;
 use crate::sys::Program;
 use crate::types::{Conninfo, from_hex};
 
@@ -56,6 +57,13 @@ pub(super) struct Description {
     pub(super) bounds_slots: bool,
     /// That of a second site, from its preparation as the first node there until `create`.
     pub(super) site_address: Option<IpAddr>,
+}
+
+impl Description {
+    /// Whether it feeds the other nodes of a standby site that exists already.
+    pub(super) fn is_standby_leader(&self) -> bool {
+        self.is_standby && self.conninfo.parse().is_ok_and(|conninfo| is_for_other_site(&conninfo))
+    }
 }
 
 const DESCRIBE: &str = "SELECT to_json(it) FROM (SELECT

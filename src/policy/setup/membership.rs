@@ -2,7 +2,7 @@
 //!
 //! | refused if | because |
 //! |---|---|
-//! | no single primary answers | the data of a node that goes may be needed |
+//! | no single primary answers, unless this is a standby site | the data of a node that goes may be needed |
 //! | the resource or a node is in maintenance | no monitor would update the records |
 //! | another node is not online | it would keep the old list of nodes, and count votes differently |
 //! | a node that goes is the primary, or this node | |
@@ -15,11 +15,12 @@ use crate::policy::findings::views::Findings;
 use crate::policy::overview::commits::{self, Commits, OwnSetting};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::site::facts::follows_other_site;
 use crate::types::NodeName;
 
 /// What holds for adding and removing alike.
 pub(crate) fn permit_change(overview: &Overview, findings: &Findings, nodes: &[NodeName]) -> Result<(), String> {
-    if overview.leader().is_none_or(|primary| overview.is_silent(&primary.name)) {
+    if !follows_other_site(overview) && overview.leader().is_none_or(|primary| overview.is_silent(&primary.name)) {
         return Err("no single primary answers; see pgbaton status".to_owned());
     }
     let Err(forbidden) = gate::permit(findings, overview, Operation::Membership(nodes)) else { return Ok(()) };
