@@ -28,6 +28,8 @@ pub(super) struct Expected {
     failures: Vec<[String; 3]>,
     /// How often each node may be fenced.
     fencings: BTreeMap<String, usize>,
+    /// How many of those times by a drill.
+    drills: BTreeMap<String, usize>,
 }
 
 /// An action that has ended.
@@ -66,6 +68,13 @@ impl Lab {
         *self.notes().expected.fencings.entry(node.to_owned()).or_default() += 1;
     }
 
+    /// The fencer reports a fencing that `stonith_admin` has ordered only once Corosync has formed a new membership. The
+    /// DC hears of the lost node at the same moment, and may order a fencing of its own.
+    pub(crate) fn expect_drill(&self, node: &str) {
+        self.expect_fencing(node);
+        *self.notes().expected.drills.entry(node.to_owned()).or_default() += 1;
+    }
+
     pub(super) fn was_struck(&self, node: &str) -> bool {
         self.notes().expected.fencings.contains_key(node)
     }
@@ -90,8 +99,13 @@ impl Lab {
     pub(super) fn assert_only_expected_fencing(&self) -> Result<()> {
         let expected = self.notes().expected.clone();
         let log = expected.gained(&paths::power_log())?;
+        let mut pacemakers = String::new();
         for node in self.nodes() {
-            let (seen, allowed) = (fencings(&log, &node), expected.fencings.get(&node).copied().unwrap_or(0));
+            pacemakers += &expected.gained(&paths::log(&node, PACEMAKERS_LOG))?;
+        }
+        for node in self.nodes() {
+            let repeats = expected.drills.get(&node).copied().unwrap_or(0).min(ordered_by_dc(&pacemakers, &node));
+            let (seen, allowed) = (fencings(&log, &node), expected.fencings.get(&node).copied().unwrap_or(0) + repeats);
             if seen > allowed {
                 return unexpected(format!("{node} was fenced {seen} times, and the scenario explains {allowed}"));
             }
@@ -160,6 +174,11 @@ fn wrong_role(line: &str) -> Option<Action<'_>> {
 
 fn code(text: &str, label: &str) -> Option<u8> {
     text.rsplit_once(label)?.1.split_whitespace().next()?.parse().ok()
+}
+
+fn ordered_by_dc(log: &str, node: &str) -> usize {
+    let target = format!(" node {node} ");
+    log.lines().filter(|line| line.contains("Requesting fencing (") && line.contains(&target)).count()
 }
 
 /// How many of the node's boots a fence device or its watchdog has ended, by the power switch's log.

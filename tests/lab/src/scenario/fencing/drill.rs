@@ -14,7 +14,7 @@ use crate::scenario::setup::examples;
 pub(super) fn passes(lab: &Lab, here: &str, node: &str, options: &str) -> Result<String> {
     let ([example], boots) = (examples(PAGE, "The drill")?, lab.boots());
     lab.wait_until_all_is_well(here)?;
-    lab.expect_fencing(node);
+    lab.expect_drill(node);
     let said = lab.expect(here, &format!("{} {options} --yes", example.replace("srv2", node)), &[0])?;
     assert_says(&said, &["has passed the drill", "back with a new boot ID", "could take over again"])?;
     lab.assert_only_fenced(node, &boots).map(|()| said)
@@ -81,7 +81,7 @@ fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String, also_s
     plug(lab, &first, &second)?;
     plug(lab, &second, &first)?;
     // The drill hits the second, whose own fencing then hits the first.
-    lab.expect_fencing(&second);
+    lab.expect_drill(&second);
     lab.expect_fencing(&first);
     let said = lab.expect(&primary, &format!("pgbaton drill {first} --yes"), &[1])?;
     assert_says(&said, &[&format!("the fencing of {first} has hit {second}")])?;

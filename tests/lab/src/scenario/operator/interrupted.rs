@@ -190,8 +190,8 @@ fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdi
         loop {
             if row.line.contains("drill") {
                 // By the interrupted run, and by its repetition.
-                lab.expect_fencing("srv3");
-                lab.expect_fencing("srv3");
+                lab.expect_drill("srv3");
+                lab.expect_drill("srv3");
             }
             let (was_interrupted, code) = interrupt(lab, row, SIGNALS[count % 2])?;
             count += usize::from(was_interrupted);

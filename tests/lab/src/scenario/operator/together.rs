@@ -64,7 +64,7 @@ pub(crate) fn two_drills(lab: &Lab) -> Verdict {
         _ => return unexpected(format!("one drill was to be refused:\n{first:?}\n{second:?}")),
     };
     assert_says(&refusal, &[&format!("root@{console} runs 'drill {victim}' since"), ONE_AT_A_TIME])?;
-    lab.expect_fencing(victim);
+    lab.expect_drill(victim);
     lab.assert_only_fenced(victim, &boots)?;
     demand(lab.server_of(&primary)? == server, "the primary was restarted")?;
     delay_fencing(lab, [&one, &other], &["--delete-parameter", "pcmk_delay_base"])
