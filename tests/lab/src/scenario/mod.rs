@@ -20,6 +20,7 @@ mod journal;
 mod layouts;
 mod life_of_a_large_database;
 mod moving_in;
+mod moving_in_from_patroni_4;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
 mod operator;
@@ -750,6 +751,8 @@ pub(crate) const ALL: &[Scenario] = &[
     on_bare_machines("create_adopts_a_server", setup::create_adopts_a_server),
     on_bare_machines("moving_in_of_plain_servers", moving_in::of_plain_servers),
     on_bare_machines("moving_in_from_patroni", moving_in::from_patroni),
+    Scenario { bare: true, ..before_upgrade("moving_in_as_percona_does", moving_in_from_patroni_4::as_percona_does) },
+    Scenario { bare: true, ..before_upgrade("moving_in_as_autobase_does", moving_in_from_patroni_4::as_autobase_does) },
     on_bare_machines("moving_in_from_repmgr", moving_in::from_repmgr),
     Scenario {
         version: Version::AtLeast("15"),

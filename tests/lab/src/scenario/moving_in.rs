@@ -59,7 +59,7 @@ const RESUME_PATRONI: &str = r#"sleep 5; ctl="patronictl -c /etc/patroni/$V-main
     $ctl edit-config --quiet --force --set synchronous_mode=false; $ctl resume --wait
     $ctl edit-config --quiet --force --set synchronous_mode=true"#;
 
-fn await_answer(lab: &Lab, sql: &str, wanted: &str) -> Verdict {
+pub(super) fn await_answer(lab: &Lab, sql: &str, wanted: &str) -> Verdict {
     wait::until_true(&format!("{wanted} for: {sql}"), LIMIT, || Ok(lab.sql("srv1", sql)? == wanted))
 }
 
@@ -80,7 +80,7 @@ fn servers(lab: &Lab) -> Result<Vec<String>> {
     lab.nodes().iter().map(|node| lab.sql(node, "select pg_postmaster_start_time()")).collect()
 }
 
-fn typed(lab: &Lab, heading: &str) -> Result<String> {
+pub(super) fn typed(lab: &Lab, heading: &str) -> Result<String> {
     let [block] = examples(PAGE, heading)?;
     Ok(block.replace("15", &lab.plan.postgresql.major.to_string()))
 }
@@ -106,7 +106,7 @@ fn undisturbed(lab: &Lab, work: impl FnOnce() -> Verdict) -> Verdict {
 }
 
 /// A switchover, a failover with a rewind, and a reboot of all nodes.
-fn live_on(lab: &Lab) -> Verdict {
+pub(super) fn live_on(lab: &Lab) -> Verdict {
     let_the_client_in(lab)?;
     says(lab, "srv3", "pgbaton switchover --to srv2 --yes", 0, &[])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);

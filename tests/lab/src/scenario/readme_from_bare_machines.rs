@@ -118,8 +118,8 @@ fn type_on(lab: &Lab, node: &str, commands: &str, answer: &str) -> Result<()> {
 
 /// What the reader does for an application.
 pub(super) fn let_the_client_in(lab: &Lab) -> Result<()> {
-    let rule = format!("echo 'host all client all trust' >>{}/pg_hba.conf", lab.plan.configuration().display());
     for node in lab.nodes() {
+        let rule = format!("echo 'host all client all trust' >>{}", lab.sql(&node, "show hba_file")?);
         lab.run(&node, &["bash", "-c", &rule])?;
         lab.sql(&node, "select pg_reload_conf()")?;
     }

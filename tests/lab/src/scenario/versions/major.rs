@@ -321,6 +321,24 @@ pub(crate) fn in_suses_layout(lab: &Lab) -> Verdict {
     says(lab, "srv1", "pgbaton switchover --yes", 0, &[])
 }
 
+/// What was set after the move is carried over, and can still be changed.
+pub(crate) fn of_an_adopted_cluster(lab: &Lab) -> Verdict {
+    install_everywhere(lab, MIDDLE)?;
+    fill(lab, "/var/lib/postgresql/15")?;
+    let primary = lab.primary()?;
+    let before = orders(lab, &primary)?;
+    lab.wait_until_all_is_well(&primary)?;
+    says(lab, &primary, "pgbaton upgrade --to 17 --yes --set 'restore_command=/bin/false 17'", 0, &[])?;
+    assert_all_run(lab, MIDDLE)?;
+    assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", &before)?;
+    says(lab, &primary, "pgbaton settings set --yes work_mem=32MB", 0, &[])?;
+    for node in lab.nodes() {
+        let found = lab.sql(&node, "select current_setting('work_mem'), current_setting('max_connections')")?;
+        demand(found == "32MB|150", format!("{node} has {found}"))?;
+    }
+    Ok(())
+}
+
 /// Each refusal comes while clients work, and leaves nothing.
 pub(crate) fn refused(lab: &Lab) -> Verdict {
     let ([primary, first, second], client) = (lab.cast()?, lab.writing_client()?);
