@@ -98,6 +98,9 @@ pub fn work_statements() -> Vec<String> {
     vec![sql.to_owned()]
 }
 
+/// Names each `logical_slot`.
+pub(crate) const LOGICAL_SLOTS: &str = "select slot_name as logical_slot from pg_replication_slots where slot_type = 'logical' and not temporary order by 1";
+
 /// Names each `left_slot`: one that another program uses, and that the next primary will not have.
 pub(crate) const SLOTS_LEFT_BEHIND: &str = "select slot_name as left_slot from pg_replication_slots slot \
     where active and not temporary and slot_name !~ '^pgbaton_' and not to_jsonb(slot) @> '{\"failover\": true}' order by 1";

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::arguments::Step;
 use super::run::Run;
+use crate::instance::portrait;
 use crate::instance::restore::{self, State, Wish};
 use crate::operator::error::{Error, refused};
 use crate::operator::output::Tone;
@@ -22,6 +23,10 @@ const SAME_TIME: Duration = Duration::from_secs(60);
 const ARCHIVER: &str = "select substring(last_archived_wal from '^[0-9A-F]{24}(?=$|.*backup$)') as archived, \
      case when last_failed_time > coalesce(last_archived_time, '-infinity') then last_failed_wal end as failed \
      from pg_stat_archiver";
+
+/// The usual extensions that run jobs by themselves. Reading the setting takes `pg_monitor`.
+const SCHEDULERS: &str = "select (regexp_matches(setting, 'pg_cron|pg_partman_bgw|timescaledb', 'g'))[1] as scheduler \
+     from pg_settings where name = 'shared_preload_libraries'";
 
 /// The target that the arguments name, if any.
 pub(super) fn target(run: &Run<'_>) -> Result<Option<Target>, Error> {
@@ -96,6 +101,7 @@ pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(),
         }
     }
     check_archive(run, &overview)?;
+    warn_of_what_goes_back(run, &overview);
     let parameters = run.context.definition.parameters();
     if parameters.rejoin() != Ok(Rejoin::Clone) {
         warn(run, "without rejoin=clone, other nodes may need pgbaton reinit afterwards");
@@ -107,6 +113,21 @@ pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(),
         warn(run, &format!("only this node's old data is kept whole, and {last} may have more"));
     }
     Ok(())
+}
+
+fn warn_of_what_goes_back(run: &Run<'_>, overview: &Overview) {
+    run.context.out.say("Roles and passwords go back too, also those of replication.");
+    let statements = [portrait::LOGICAL_SLOTS, SCHEDULERS].map(str::to_owned);
+    let asked = ask(overview, &Vec::from_iter(overview.primary()), &statements, run.context.options.deadline(5)).pop();
+    let Some((_, Ok(answer))) = asked else { return };
+    let slots = answer.all("logical_slot").join(", ");
+    if !slots.is_empty() {
+        warn(run, &format!("no backup has these logical slots: {slots}; their consumers must start over"));
+    }
+    let workers = answer.all("scheduler").join(", ");
+    if !workers.is_empty() {
+        warn(run, &format!("the background workers of {workers} will run while you check the data"));
+    }
 }
 
 fn check_timeline(run: &Run<'_>, overview: &Overview) -> Result<(), Error> {

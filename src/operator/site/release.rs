@@ -7,6 +7,7 @@ use serde_json::json;
 use super::ticket::{Sites, with_client};
 use crate::cluster::booth::Change;
 use crate::cluster::{ballots, site};
+use crate::instance::portrait;
 use crate::operator::context::{Context, judge_all};
 use crate::operator::course::{self, wait_for};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
@@ -21,6 +22,7 @@ use crate::policy::site::activation::Token;
 use crate::policy::site::adoption::{Known, Refusal, Step, judge};
 use crate::policy::site::facts::{NEAR, Other, is_near};
 use crate::policy::site::report::feeds_other_site;
+use crate::survey::overview::ask;
 use crate::types::{Ballot, NodeName, Record, Role, SystemId, size};
 
 /// Stop taking writes at this site, and print the token for the other
@@ -65,6 +67,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let mut sites = Sites::look(options)?;
     let planned = plan(&sites, arguments)?;
     let question = question(&sites, &planned);
+    warn_of_slots(&sites);
     if arguments.dry_run {
         sites.context.out.say("This site can be released. Nothing was changed.");
         sites.context.json("site", json!({"token": null, "dry_run": true}));
@@ -86,6 +89,18 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let token = finish(&sites, &planned)?;
     sites.context.json("site", json!({"token": token.map(|token| token.to_string()), "dry_run": false}));
     Ok(Exit::Done)
+}
+
+fn warn_of_slots(sites: &Sites) {
+    let (overview, statement) = (&sites.overview, [portrait::LOGICAL_SLOTS.to_owned()]);
+    let asked = ask(overview, &Vec::from_iter(overview.serving()), &statement, sites.context.options.deadline(2)).pop();
+    let Some((_, Ok(answer))) = asked else { return };
+    let slots = answer.all("logical_slot").join(", ");
+    if !slots.is_empty() {
+        let text =
+            format!("these logical slots do not move to the other site: {slots}; their consumers must start over");
+        sites.context.out.labelled(Tone::Warning, "warn  ", &text);
+    }
 }
 
 fn question(sites: &Sites, plan: &Plan) -> Option<String> {
