@@ -3,12 +3,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::cib::{Cib, Index};
+use super::cib::{Cib, Index, pairs};
 use super::xml::Element;
 use crate::policy::address::{self, Kind, Limit, Part};
 use crate::policy::lifecycle::deferred_start::Stop;
 use crate::policy::overview::definition::Definition;
-use crate::types::{NodeName, pacemaker_timeout};
+use crate::types::{NodeName, is_false, is_true, pacemaker_timeout};
 
 /// Pacemaker's own.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -72,7 +72,20 @@ fn part<'a>(index: &Index<'a>, primitive: &'a Element) -> Option<Part> {
         whole: whole.get("id").to_owned(),
         start: limit(index, primitive, "start"),
         stop: limit(index, primitive, "stop"),
+        unmanaged_by: [primitive, outer].into_iter().find_map(unmanaged_by),
     })
+}
+
+fn unmanaged_by(resource: &Element) -> Option<(String, &'static str)> {
+    let meta = pairs(&resource.at("meta_attributes"));
+    let name = if meta.get("maintenance").is_some_and(|it| is_true(it)) {
+        "maintenance"
+    } else if meta.get("is-managed").is_some_and(|it| is_false(it)) {
+        "is-managed"
+    } else {
+        return None;
+    };
+    Some((resource.get("id").to_owned(), name))
 }
 
 fn limit<'a>(index: &Index<'a>, primitive: &'a Element, action: &str) -> Limit {

@@ -87,6 +87,15 @@ impl Cib {
         nodes.map(|node| (node.get("uname"), index.pairs(node.at("instance_attributes")))).collect()
     }
 
+    /// The numbers of Pacemaker's feature set, for each node that has published it.
+    pub(crate) fn feature_sets(&self) -> Vec<(String, Vec<u32>)> {
+        let of_node = |state: &Element| {
+            let set = pairs(&state.at("transient_attributes/instance_attributes")).remove("#feature-set")?;
+            Some((state.get("uname").to_owned(), set.split('.').map_while(|number| number.parse().ok()).collect()))
+        };
+        self.root.at("status/node_state").into_iter().filter_map(of_node).collect()
+    }
+
     /// What is on record about a resource. Damaged entries end up in the cluster's remarks.
     ///
     /// # Errors

@@ -106,6 +106,8 @@ pub(crate) struct Part {
     pub(crate) whole: String,
     pub(crate) start: Limit,
     pub(crate) stop: Limit,
+    /// The resource, and its meta attribute, that keep Pacemaker from moving it.
+    pub(crate) unmanaged_by: Option<(String, &'static str)>,
 }
 
 /// How long Pacemaker lets an action run.
@@ -175,7 +177,7 @@ mod tests {
         let kind = Kind::of("ocf", agent, &values)?;
         let (id, limit) = (agent.to_owned(), Limit { timeout: Duration::from_secs(20), operation: None });
         let host = kind.host(&values).map(str::to_owned);
-        Some(Part { whole: id.clone(), id, kind, host, start: limit.clone(), stop: limit })
+        Some(Part { whole: id.clone(), id, kind, host, start: limit.clone(), stop: limit, unmanaged_by: None })
     }
 
     #[test]

@@ -12,6 +12,7 @@ use super::sbd::{self, variables};
 use crate::cluster::corosync;
 use crate::instance::peer::{PHYSICAL, Route, SQL};
 use crate::instance::server::connect;
+use crate::instance::wal::archive;
 use crate::instance::{Instance, installation, unit};
 use crate::instance::{checkup, tickle};
 use crate::parameters::Parameters;
@@ -29,6 +30,7 @@ use crate::types::{NodeName, is_true};
 pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     let (overview, half) = (&facts.overview, deadline.remaining() / 2);
     let local = begin_local(overview, deadline);
+    let restore_status = begin_restore_command(facts, deadline);
     let here = || if overview.source == Source::File { Err("the CIB is from a file".to_owned()) } else { Ok(()) };
     // One after the other, to take no more than one of a server's WAL senders.
     let of_servers = || {
@@ -54,6 +56,13 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     }
     facts.former_manager = facts.local.as_ref().map_err(String::clone).map(|_| leftovers(facts, systemd.is_ok()));
     facts.systemd = systemd;
+    facts.restore_status = facts.local.as_ref().map_err(String::clone).map(|_| restore_status.wait(deadline).flatten());
+}
+
+fn begin_restore_command(facts: &Facts, deadline: Deadline) -> Background<Option<u8>> {
+    let has_instance = overview::instance(facts.overview.source, &facts.overview.definition).is_ok();
+    let instance = has_instance.then(|| Instance::new(&facts.parameters, facts.resource()));
+    Background::begin(move || archive::try_restore_command(&instance?, deadline))
 }
 
 fn leftovers(facts: &Facts, has_systemd: bool) -> Leftovers {

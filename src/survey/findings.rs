@@ -47,6 +47,7 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         addresses: address::ips(&address_parts),
         address_parts,
         all_address_parts: cluster::address::all(cib),
+        feature_sets: cib.feature_sets(),
         zones: zones::in_use(cib, &definition.parameters()),
         scheduled: schedule::read(cib, cluster),
         drain: cluster::drain::read(cib),

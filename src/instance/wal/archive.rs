@@ -69,6 +69,17 @@ pub(crate) fn look_up(instance: &Instance, name: &str, size: u64, deadline: Dead
     }
 }
 
+/// The shell's exit status for `restore_command`, asked for a history file that no archive has. `None` if there is no
+/// such command, or it is still running.
+pub(crate) fn try_restore_command(instance: &Instance, deadline: Deadline) -> Option<u8> {
+    const NAME: &str = "00000000.history";
+    let command = settings::read_one(instance, "restore_command", deadline).filter(|command| !command.is_empty())?;
+    let command = archive_command_for(&command.replace("%r", NAME), "pg_wal/pgbaton-try", NAME);
+    let command = format!("(\n{command}\n) >/dev/null 2>&1; echo $?; rm -f pg_wal/pgbaton-try");
+    let said = as_server_would(instance, &instance.owner().ok()?, &command, "1").run(deadline).ok()?;
+    said.trim().parse().ok()
+}
+
 /// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.
 pub(in crate::instance) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
     restore(instance, owner, (name, RESTORED), &format!("mv {RESTORED} pg_wal/{name}"), longest)

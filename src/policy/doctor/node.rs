@@ -114,6 +114,17 @@ fn below_run(path: &str) -> Option<&str> {
     path.strip_prefix("/var").unwrap_or(path).trim_end_matches('/').strip_prefix("/run/")
 }
 
+/// `RestoreArchivedFile` in xlogarchive.c ends recovery on a status above 125.
+pub(crate) fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    if let Some(status @ 126..) = facts.restore_status.as_ref()? {
+        sheet.error(format!(
+            "restore_command exits with {status} here, as if its program were missing or not executable; PostgreSQL \
+             shuts a standby down when it runs that, as at a failover; correct the command, or install the program"
+        ));
+    }
+    Ok(())
+}
+
 /// The server runs in Pacemaker's service. `OOMPolicy` exists from systemd 243 on.
 pub(crate) fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const DROP_INS: &str = "/etc/systemd/system/pacemaker.service.d";

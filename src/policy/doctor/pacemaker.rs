@@ -10,7 +10,7 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
 use crate::types::Follow;
-use crate::types::{excerpt, is_false, is_true, pacemaker_interval, pacemaker_score};
+use crate::types::{excerpt, for_shell, is_false, is_true, pacemaker_interval, pacemaker_score};
 
 pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (resource, clone) = (facts.resource(), facts.overview.definition.clone.as_str());
@@ -70,6 +70,34 @@ pub(crate) fn stickiness(facts: &Facts, sheet: &mut Sheet) -> Checked {
                 excerpt(stickiness)
             ))
             .cure(set_meta(facts.resource(), "resource-stickiness", "2000"));
+    }
+    Ok(())
+}
+
+/// The oldest node is elected DC, and a DC refuses a node that is older than itself (`feature_set_compatible`).
+pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    // The third number does not matter for that.
+    let relevant = |set: &[u32]| (set.first().copied(), set.get(1).copied());
+    let newest = facts.feature_sets.iter().map(|(_, set)| relevant(set)).max();
+    let older = facts.feature_sets.iter().filter(|(_, set)| Some(relevant(set)) < newest);
+    let older: Vec<_> = older.map(|(node, _)| excerpt(node)).collect();
+    if !older.is_empty() {
+        sheet.note(format!(
+            "Pacemaker is older on {} than on other nodes, and the last such node cannot rejoin without the update; \
+             finish that soon",
+            older.join(", ")
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn managed_address(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for part in &facts.address_parts {
+        if let Some((id, name)) = &part.unmanaged_by {
+            sheet
+                .warn(format!("{} is unmanaged, so it would not follow the primary", part.id))
+                .cure(format!("crm_resource -r {} --meta --delete-parameter {name}", for_shell(id)));
+        }
     }
     Ok(())
 }

@@ -55,8 +55,15 @@ fn the_address_that_create_has_made_is_the_databases_although_no_setting_names_i
     let mut facts = facts(&[|it| server(it, 0).listens_on = Some("srv1".to_owned())], &[]);
     let (id, limit) = ("pgsql-vip".to_owned(), Limit { timeout: Default::default(), operation: None });
     let host = Some("192.0.2.100".to_owned());
-    let part =
-        Part { id: id.clone(), kind: Kind::Interface, host, whole: id.clone(), start: limit.clone(), stop: limit };
+    let part = Part {
+        id: id.clone(),
+        kind: Kind::Interface,
+        host,
+        whole: id.clone(),
+        start: limit.clone(),
+        stop: limit,
+        unmanaged_by: None,
+    };
     facts.addresses = Vec::from_iter(part.ip());
     facts.closed = facts.addresses.clone();
     (facts.address_parts, facts.all_address_parts) = (vec![part.clone()], vec![part]);

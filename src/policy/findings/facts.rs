@@ -86,6 +86,10 @@ pub(crate) struct Facts {
     pub(crate) rewinding: Answers,
     pub(crate) local: Known<Local>,
     pub(crate) former_manager: Known<Leftovers>,
+    /// The exit status of this node's `restore_command`, for a file that does not exist.
+    pub(crate) restore_status: Known<Option<u8>>,
+    /// Pacemaker's feature set on each node that publishes it, as versions from 2.1.5 on do.
+    pub(crate) feature_sets: Vec<(String, Vec<u32>)>,
     pub(crate) unlogged: Unlogged,
     pub(crate) corosync: Known<Corosync>,
     pub(crate) systemd: Known<Systemd>,
@@ -169,6 +173,8 @@ impl Facts {
             rewinding: Answers::new(),
             local: Err(unknown()),
             former_manager: Err(unknown()),
+            restore_status: Err(unknown()),
+            feature_sets: Vec::new(),
             unlogged: Unlogged::default(),
             corosync: Err(unknown()),
             systemd: Err(unknown()),

@@ -247,6 +247,8 @@ pub(crate) static TABLE: &[Row] = &[
     setup("start-failure", pacemaker::start_failure, "start-failure-is-fatal=false"),
     setup("thresholds", pacemaker::thresholds, "a migration-threshold above 1, and a failure-timeout"),
     setup("stickiness", pacemaker::stickiness, "a resource-stickiness above the promotion scores"),
+    setup("pacemaker-versions", pacemaker::versions, "no node whose Pacemaker is too old to rejoin"),
+    setup("address-managed", pacemaker::managed_address, "an address that Pacemaker manages"),
     setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
         .forbids(&[Demote])
         .unless_ignored(),
@@ -265,6 +267,7 @@ pub(crate) static TABLE: &[Row] = &[
     local("socket-directory", node::socket_directory, "a socket directory that is created at boot"),
     local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
     local("remove-ipc", node::remove_ipc, "shared memory that logind leaves alone"),
+    local("restore-command", node::restore_command, "a restore_command that the shell can run"),
     local("patroni-file", former_manager::patronis_file, "no file of Patroni's that overrides the shared settings"),
     local("address-manager", former_manager::address_manager, "no vip-manager or keepalived for Pacemaker's address"),
     // The setup of two sites, and of PgBouncer.

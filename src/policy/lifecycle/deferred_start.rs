@@ -100,6 +100,7 @@ mod tests {
     fn leaving(monitored: Option<Role>, successor: Successor) -> Option<(usize, u64)> {
         let limit = Limit { timeout: Duration::from_secs(20), operation: None };
         let parts = [("vip", "192.0.2.100"), ("site", "192.0.2.101")].map(|(id, host)| Part {
+            unmanaged_by: None,
             id: id.to_owned(),
             kind: Kind::Interface,
             host: Some(host.to_owned()),
