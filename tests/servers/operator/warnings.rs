@@ -13,10 +13,12 @@ use crate::support::trace::executed_by;
 use crate::support::volume::SmallVolume;
 use crate::support::{report_skipped, wait_until};
 
-const IDS: [&str; 7] = [
+const IDS: [&str; 9] = [
     "low-space",
     "archive-behind",
     "slot-retains",
+    "slot-stops-vacuum",
+    "certificate-lacks-name",
     "certificate-expires",
     "certificate-not-loaded",
     "password-expires",
@@ -227,6 +229,22 @@ fn a_forgotten_slot_is_named_and_only_that_of_a_copy_is_dropped() {
 }
 
 #[test]
+fn a_slot_that_stops_vacuum_is_named() {
+    let node = node();
+    start(&node, "wal_level = logical\nautovacuum_freeze_max_age = 100000");
+    node.sql("select pg_create_logical_replication_slot('reports', 'pgoutput')");
+    let commit =
+        |count: u32| format!("do $$ begin for n in 1..{count} loop perform txid_current(); commit; end loop; end $$");
+    node.sql(&commit(40_000));
+    sample(&node);
+    assert_no_warning(&node);
+    node.sql(&commit(11_000));
+    assert!(await_issue(&node, "slot-stops-vacuum", "reports").typed().contains("reports"));
+    node.sql("select pg_drop_replication_slot('reports')");
+    await_cure(&node);
+}
+
+#[test]
 #[ignore = "long"]
 fn a_tablespace_is_short_of_space_and_then_of_inodes() {
     let node = node();
@@ -248,8 +266,12 @@ fn a_tablespace_is_short_of_space_and_then_of_inodes() {
 
 /// Makes `<name>.crt` and `<name>.key` in the data directory.
 fn certify(node: &Node, name: &str, days: u32) -> PathBuf {
+    certify_as(node, name, "db", days)
+}
+
+fn certify_as(node: &Node, name: &str, host: &str, days: u32) -> PathBuf {
     let mut openssl = as_owner_of_files("openssl");
-    openssl.current_dir(&node.data).args("req -x509 -nodes -subj /CN=db -newkey ec -pkeyopt".split(' '));
+    openssl.current_dir(&node.data).args(format!("req -x509 -nodes -subj /CN={host} -newkey ec -pkeyopt").split(' '));
     openssl.args(["ec_paramgen_curve:prime256v1", "-days", &days.to_string()]);
     run(openssl.args(["-out", &format!("{name}.crt"), "-keyout", &format!("{name}.key")]));
     node.data.join(format!("{name}.crt"))
@@ -280,6 +302,17 @@ fn a_certificate_is_warned_of_until_its_successor_is_loaded() {
     run(Command::new("touch").arg(node.data.join("server.crt")));
     sample(&node);
     assert_no_warning(&node);
+}
+
+#[test]
+fn a_certificate_needs_the_name_that_standbys_verify() {
+    let node = node();
+    certify(&node, "server", 90);
+    start(&node, "ssl = on\nprimary_conninfo = 'host=db.invalid sslmode=verify-full'");
+    assert!(await_issue(&node, "certificate-lacks-name", "not valid for db.invalid").typed().contains("db"));
+    certify_as(&node, "server", "db.invalid", 90);
+    reload(&node, "ssl = on");
+    await_cure(&node);
 }
 
 #[test]
