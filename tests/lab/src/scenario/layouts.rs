@@ -131,7 +131,16 @@ pub(super) fn without_vip(lab: &Lab) -> Lab {
 }
 
 pub(super) fn two_sites(lab: &Lab) -> Verdict {
-    sites(lab, false)
+    sites(lab, false)?;
+    // The first site is the standby site by now.
+    let has_address = lab.type_in("a1", "ip address | grep -F 192.0.2.101/")?.code == 0;
+    let [leader, other] = if has_address { ["a1", "a2"] } else { ["a2", "a1"] };
+    says(lab, leader, &format!("pgbaton node remove {other} --yes"), 0, &[])?;
+    says(lab, other, "pgbaton node prepare --from 192.0.2.101 --yes", 0, &[])?;
+    says(lab, leader, &format!("pgbaton node add {other} {FENCE}"), 0, &[&format!("{other} streams")])?;
+    order(lab, leader, "192.0.2.102")?;
+    assert_orders(lab, 3)?;
+    only(lab, &SITES[..2]).wait_until_all_is_well(leader)
 }
 
 /// The first site is a single cluster at first, and none of its servers is restarted.
