@@ -17,7 +17,7 @@ use crate::wait;
 
 pub(crate) const OLD: &str = "15.18";
 pub(crate) const MIDDLE: &str = "17.10";
-const NEWEST: &str = "18.6";
+pub(super) const NEWEST: &str = "18.6";
 const PAGE: &str = include_str!("../../../../../docs/upgrades.md");
 pub(super) const LIMIT: Duration = Duration::from_secs(300);
 

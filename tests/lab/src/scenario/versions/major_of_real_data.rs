@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::major::{LIMIT, MIDDLE, renew_clients_table, typed};
+use super::major::{LIMIT, MIDDLE, NEWEST, renew_clients_table, typed};
 use super::upgrades::{assert_all_run, install_everywhere};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -139,5 +139,20 @@ pub(crate) fn of_a_subscriber(lab: &Lab) -> Verdict {
     order(201)?;
     type_in(lab, after, "")?;
     order(301)?;
-    has_all("400")
+    has_all("400")?;
+
+    // From this version on the subscription goes on by itself, and after a rollback it would lack these rows.
+    install_everywhere(lab, NEWEST)?;
+    lab.wait_until_all_is_well(&primary)?;
+    says(lab, &primary, "pgbaton upgrade --to 18 --yes", 0, &[])?;
+    order(401)?;
+    has_all("500")?;
+    let warning = "the subscriptions shop go on by themselves, and never get the rows";
+    says(lab, &primary, "pgbaton upgrade --rollback --give-up-writes --yes", 0, &[warning])?;
+    lab.wait_for_full_strength_within(LIMIT)?;
+    let anew = format!("create subscription shop connection '{connection} user=postgres' publication shop");
+    for sql in ["drop subscription shop", "truncate orders", &anew] {
+        lab.sql(&lab.primary()?, sql)?;
+    }
+    has_all("500")
 }
