@@ -59,8 +59,10 @@ impl Lab {
     pub(crate) fn wait_until_all_caught_up(&self) -> Result<()> {
         let primary = self.primary()?;
         let lsn = sql_on(&primary, "select pg_current_wal_flush_lsn()")?;
-        let ask =
-            format!("select count(*) from pg_stat_replication where replay_lsn >= '{lsn}' and flush_lsn >= '{lsn}'");
+        let ask = format!(
+            "select count(*) from pg_stat_replication where replay_lsn >= '{lsn}' and flush_lsn >= '{lsn}' \
+             and not exists (select from pg_replication_slots where active_pid = pid and slot_type = 'logical')"
+        );
         let wanted = (self.nodes().len() - 1).to_string();
         wait::until("standbys that have replayed everything", CATCH_UP_LIMIT, || {
             let count = sql_on(&primary, &ask)?;

@@ -19,6 +19,7 @@ mod fencing;
 mod journal;
 mod layouts;
 mod life_of_a_large_database;
+mod links_and_volumes;
 mod moving_in;
 mod moving_in_from_patroni_4;
 mod names_that_are_prefixes;
@@ -351,6 +352,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("typed_values", typed_values::typed_values),
     scenario("shared_hba", shared_hba::shared_hba),
     scenario("settings_keep_the_primary_from_starting", operator::settings::keep_the_primary_from_starting),
+    scenario("restart_of_a_needed_standby", operator::settings::restart_of_a_needed_standby),
     scenario("restart_on_a_busy_node", operator::settings::restart_on_a_busy_node),
     scenario("settings_up_and_down", operator::settings::up_and_down),
     scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
@@ -747,6 +749,10 @@ pub(crate) const ALL: &[Scenario] = &[
         defaults: true,
         ..spoiling("subscriber_survives", versions::subscriber::survives, Version::AtLeast("17"))
     },
+    Scenario {
+        defaults: true,
+        ..spoiling("subscribers_slot_is_preferred", versions::subscriber::slot_is_preferred, Version::AtLeast("17"))
+    },
     spoiling("remote_node", remote_node::remote_node, Version::AtLeast("13")),
     on_bare_machines("create_adopts_a_server", setup::create_adopts_a_server),
     on_bare_machines("moving_in_of_plain_servers", moving_in::of_plain_servers),
@@ -760,6 +766,9 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     on_bare_machines("create_with_a_large_database", life_of_a_large_database::create_with_a_large_database),
     on_bare_machines("create_with_crmsh", setup::create_with_crmsh),
+    on_bare_machines("create_with_links_and_volumes", links_and_volumes::with_pcs),
+    on_bare_machines("create_with_links_and_crmsh", links_and_volumes::with_crmsh),
+    on_bare_machines("created_node_hears_of_its_fencing", links_and_volumes::node_hears_of_its_fencing),
     on_bare_machines("create_with_tls", encrypted::from_the_start),
     on_bare_machines("create_without_an_address", layouts::without_an_address),
     on_bare_machines("cloud_address", cloud_address::cloud_address),

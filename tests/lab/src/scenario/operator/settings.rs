@@ -1,9 +1,12 @@
 //! `pgbaton settings` and `pgbaton restart`.
 
+use std::time::Duration;
+
 use super::reload::restarts;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
+use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 
 /// Types a line on a standby, and expects this code and these phrases.
@@ -132,6 +135,17 @@ pub(crate) fn restart_with_other_clocks(lab: &Lab) -> Verdict {
     restarts(lab, &Vec::from_iter(&standbys), &|| lab.expect(&primary, &line, &[0]).map(drop))?;
     lab.wait_until_logged(&mark, "ignoring the request")?;
     lab.assert_no_failures()
+}
+
+/// Commits wait for both standbys, and would for the one that restarts.
+pub(crate) fn restart_of_a_needed_standby(lab: &Lab) -> Verdict {
+    lab.use_sync(Rule::Any(2), &[("sync", "on"), ("sync_standbys", "2")])?;
+    let (standby, client) = (lab.a_standby()?, lab.patient_client()?);
+    let from = client.acknowledged();
+    types(lab, &format!("pgbaton restart {standby} --yes"), 0, &[&format!("go on without {standby}")])?;
+    lab.assert_commits_below(&client, from, "during the restart", Duration::ZERO)?;
+    lab.wait_until_all_in_sync(Rule::Any(2))?;
+    lab.finish(client)
 }
 
 /// Each first simulation of a command takes longer than one look may, and a standby has just been excluded from `sync`.

@@ -48,6 +48,40 @@ pub(crate) fn survives(lab: &Lab) -> Verdict {
     ["srv1", "srv3"].iter().try_for_each(|node| wait_for(lab, node, AWAITED, ""))
 }
 
+/// Both standbys have all WAL, and only the one with the lower priority has a copy of the slot.
+pub(crate) fn slot_is_preferred(lab: &Lab) -> Verdict {
+    prepare_as_the_doctor_says(lab)?;
+    lab.set_parameter("failover_priority", "srv2=9")?;
+    lab.sql("srv2", "alter system set sync_replication_slots = off")?;
+    lab.sql("srv2", "select pg_reload_conf()")?;
+    lab.sql("srv1", "drop table lab.rows; set role client; create table lab.rows (client integer, n bigint)")?;
+    let client = lab.writing_client()?;
+    subscribe(lab)?;
+    wait_for(lab, "srv3", IS_COPIED, "t")?;
+    client.stop()?.assert_nothing_lost()?;
+    lab.wait_until_all_caught_up()?;
+    wait::until_true("the higher score for srv3", LIMIT, || {
+        let all = lab.run("srv1", &["attrd_updater", "-QA", "-n", "master-pgsql"])?;
+        Ok(score(&all, "srv3") > score(&all, "srv2"))
+    })?;
+
+    lab.power_off("srv1")?;
+    let primary = lab.wait_for_another_primary("srv1")?;
+    if primary != "srv3" {
+        return unexpected(format!("{primary} was promoted, although only srv3 has the slot"));
+    }
+    lab.sql("srv2", "alter system reset sync_replication_slots")?;
+    lab.sql("srv2", "select pg_reload_conf()")?;
+    lab.sql("srv3", "insert into lab.rows values (0, 4711)")?;
+    until_it_is(&lab.sql("srv3", ROWS)?, || ask_subscriber(lab, ROWS))?;
+    lab.wait_for_full_strength()
+}
+
+/// In the output of `attrd_updater`.
+fn score(all: &str, node: &str) -> Option<i64> {
+    all.lines().find(|line| line.contains(&format!("host=\"{node}\"")))?.split('"').nth(5)?.parse().ok()
+}
+
 fn prepare_as_the_doctor_says(lab: &Lab) -> Verdict {
     lab.set_parameter("failover_slots", "on")?;
     lab.wait_for_findings("srv1", &["has no dbname", "the agent needs slots"])?;
