@@ -45,6 +45,8 @@ pub(crate) struct ServerReadings {
     pub gap: Option<ArchiveGap>,
     /// A file that the archive refuses because it has a part of it.
     pub incomplete: Option<String>,
+    /// A file that the archive has refused, and of which it may have only a part.
+    pub unverified: Option<String>,
     pub certificates: Vec<Certificate>,
     pub not_loaded: Option<NotLoaded>,
     pub unnamed: Option<Unnamed>,
@@ -282,6 +284,8 @@ pub(crate) enum Warning {
     ArchiveGap(ArchiveGap),
     /// With the name of the file.
     ArchivedInPart(String),
+    /// Likewise.
+    ArchivedUnverified(String),
     CertificateExpires(Certificate),
     CertificateNotLoaded(NotLoaded),
     CertificateLacksName(Unnamed),
@@ -378,6 +382,7 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     if !warnings.is_empty() {
         warnings.extend(server.incomplete.clone().map(Warning::ArchivedInPart));
     }
+    warnings.extend(server.unverified.clone().map(Warning::ArchivedUnverified));
     warnings.extend(server.gap.clone().map(Warning::ArchiveGap));
     warnings.extend(server.certificates.iter().filter(|it| is_near(it.ends)).cloned().map(Warning::CertificateExpires));
     warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::safety::Postmaster;
 use crate::policy::archive::ArchiveMode;
-use crate::policy::archive::extent::Extent;
+use crate::policy::archive::extent::{Extent, WalFile};
 use crate::policy::reachability::Unreached;
 use crate::policy::slots::keep_size::Limits;
 use crate::policy::standby_health::Progress;
@@ -410,6 +410,10 @@ pub(crate) struct ArchivingNotes {
     pub refused_look_up_ms: u64,
     /// A refused file of which the archive has only a part.
     pub incomplete: Option<String>,
+    /// The newest file that was skipped although `restore_command` has not delivered it.
+    pub unverified: Option<WalFile>,
+    /// When that is next asked for it.
+    pub unverified_look_up_ms: u64,
     pub gap: Option<ArchiveGap>,
     /// When it is next asked for the first segment of that.
     pub gap_look_up_ms: u64,

@@ -102,6 +102,11 @@ pub(crate) fn next(waiting: &[Waiting], last: Option<Attempt>, own: Timeline) ->
     }
 }
 
+/// Of the segments that an archive has, only the newest can be one that the lost primary was still writing.
+pub(crate) fn newest_skipped(marks: &[(WalFile, Mark)]) -> Option<WalFile> {
+    marks.iter().filter(|(file, mark)| *mark == Mark::Archived && file.begin().is_some()).map(|(file, _)| *file).max()
+}
+
 /// What becomes of a refused file.
 pub(crate) fn after_look_up(found: Found) -> Option<Mark> {
     match found {

@@ -62,6 +62,12 @@ pub(super) fn archive_gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
                  {node} does not have; no restore would get past them; take a new base backup on the primary"
             );
             sheet.warn(cause).see("man pgbaton-backups");
+        } else if let Warning::ArchivedUnverified(name) = warning {
+            let cause = format!(
+                "a former primary may have archived only a part of {name}, and then no restore would get past it; set \
+                 a restore_command by which {node} can check that, or take a new base backup on the primary"
+            );
+            sheet.warn(cause).see("man pgbaton-backups");
         } else if let Warning::ArchivedInPart(name) = warning {
             let cause = format!(
                 "the archive has only a part of {name}, and refuses the whole file from {node}; no restore would get \

@@ -150,6 +150,18 @@ fn duplicates_block_nothing(setup: Setup) {
     names.extend(scene.late_segments(2));
     scene.fail_over();
     scene.await_whole(&names);
+    if setup == Setup::WithoutRestoreCommand {
+        wait_until("the last duplicate is named", || {
+            round(&scene.new, 8);
+            scene.warnings().contains(&format!("'archived-unverified':'{}'", names[1]))
+        });
+        scene.new.configure(&format!("restore_command = 'cp {}/%f %p'", scene.archive.path().display()));
+        wait_until("it is checked", || {
+            change_notes(&scene.new, |notes| notes["archiving"]["unverified_look_up_ms"] = 0.into());
+            round(&scene.new, 8);
+            !scene.warnings().contains("archived-unverified")
+        });
+    }
     assert!(!scene.warnings().contains("archive"), "{}", scene.warnings());
 }
 

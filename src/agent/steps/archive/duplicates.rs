@@ -4,7 +4,7 @@ use super::{PAUSE_MS, Round};
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
 use crate::instance::wal::archive;
-use crate::policy::archive::duplicates::{Found, Mark, Step, Waiting, after_look_up, next};
+use crate::policy::archive::duplicates::{Found, Mark, Step, Waiting, after_look_up, newest_skipped, next};
 use crate::policy::archive::extent::WalFile;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, Timeline};
@@ -12,6 +12,7 @@ use crate::types::{Failure, Timeline};
 pub(super) fn look_after(round: &mut Round<'_>, waiting: &[Waiting], own: Timeline) -> Result<(), Failure> {
     let earlier: Vec<_> = waiting.iter().map(|it| it.file).filter(|file| file.timeline() < own).collect();
     round.notes.incomplete.take_if(|name| !earlier.iter().any(|file| round.wal.name(*file) == *name));
+    verify(round)?;
     if earlier.is_empty() {
         return round.wal.forget_refusals(round.deadline).map_err(Failure::of);
     }
@@ -21,7 +22,10 @@ pub(super) fn look_after(round: &mut Round<'_>, waiting: &[Waiting], own: Timeli
     let marks = match step {
         Step::Wait => Vec::new(),
         Step::LookUp(refused) => look_up(round, earlier.into_iter().skip_while(|file| *file != refused)),
-        Step::Mark(marks) => marks,
+        Step::Mark(marks) => {
+            round.notes.unverified = round.notes.unverified.max(newest_skipped(&marks));
+            marks
+        }
         Step::CompleteSegment => {
             archiver::complete_segment(round.session, round.deadline).map_err(Failure::of)?;
             Vec::new()
@@ -37,6 +41,22 @@ pub(super) fn look_after(round: &mut Round<'_>, waiting: &[Waiting], own: Timeli
     }
     round.wal.mark(marks, round.deadline).map_err(Failure::of)?;
     progress::wake_archiver(round.cx.instance());
+    Ok(())
+}
+
+/// The file is no longer suspect once the archive delivers it, or a base backup begins after it.
+fn verify(round: &mut Round<'_>) -> Result<(), Failure> {
+    let Some(file) = round.notes.unverified else { return Ok(()) };
+    let backup = round.wal.start_of_last_backup(round.deadline).map_err(Failure::of)?;
+    if backup.zip(file.begin()).is_some_and(|(start, begin)| start.0 >= begin.0 + round.wal.segment()) {
+        round.notes.unverified = None;
+    } else if ms_since_boot() >= round.notes.unverified_look_up_ms {
+        round.notes.unverified_look_up_ms = ms_since_boot() + 6 * PAUSE_MS;
+        let deadline = round.deadline.at_most(round.deadline.remaining() / 3);
+        if archive::look_up(round.cx.instance(), &round.wal.name(file), round.wal.segment(), deadline) == Found::Whole {
+            round.notes.unverified = None;
+        }
+    }
     Ok(())
 }
 

@@ -55,7 +55,8 @@ fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>)
     if let Err(failure) = result {
         cx.notes.warn_once(&format!("cannot look after the WAL that is not archived yet: {failure}"));
     }
-    let is_news = (&before.gap, &before.incomplete) != (&round.notes.gap, &round.notes.incomplete);
+    let is_news = (&before.gap, &before.incomplete, before.unverified)
+        != (&round.notes.gap, &round.notes.incomplete, round.notes.unverified);
     cx.notes.change(|notes| {
         notes.archiving = round.notes;
         if is_news {

@@ -20,7 +20,7 @@ const UNPUBLISHED: Duration = Duration::from_secs(120);
 const COPIES: usize = 4;
 
 pub(super) fn look_after(round: &mut Round<'_>, following: &Following) -> Result<(), Failure> {
-    (round.notes.gap, round.notes.incomplete) = (None, None);
+    (round.notes.gap, round.notes.incomplete, round.notes.unverified) = (None, None, None);
     if round.notes.inherited_on.take().is_none() && !round.is_due() {
         return Ok(());
     }
