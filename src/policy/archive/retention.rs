@@ -2,7 +2,7 @@
 //!
 //! | the standby | retains it |
 //! |---|---|
-//! | has slots | by one of them, which is not advanced past that WAL; the bounds of any slot apply |
+//! | has slots | by those, which are not advanced past that WAL; the bounds of any slot apply |
 //! | has none | by the `wal_keep_size` that a primary has for a node that is behind |
 
 use crate::policy::slots::plan::Step;
@@ -11,17 +11,18 @@ use crate::types::{Lsn, Slot};
 
 /// Keeps the steps from releasing the WAL from `unarchived` on.
 ///
-/// The newest slot that still has all of it is held back, since an older one may be an absent node's and be invalidated
-/// first. If none has, the oldest keeps what it can.
+/// Every slot that still has all of it is held back: after a promotion, that of a standby moves on as soon as it streams,
+/// and the first checkpoint may end before the archiver has taken over. If none has all, the oldest keeps what it can.
 pub(crate) fn hold_back(steps: Vec<Step>, slots: &[Slot], unarchived: Lsn) -> Vec<Step> {
     let valid = own_slots(slots).into_iter().filter(|own| !own.slot.lost && own.slot.user.is_none());
-    let positions: Vec<_> = valid.filter_map(|own| Some((own.slot.restart?, own.name))).collect();
-    let with_all = positions.iter().filter(|(restart, _)| *restart <= unarchived).max();
-    let Some((restart, held)) = with_all.or(positions.iter().min()) else { return steps };
+    let mut held: Vec<_> = valid.filter_map(|own| Some((own.slot.restart?, own.name))).collect();
+    let Some(oldest) = held.iter().map(|(restart, _)| *restart).min() else { return steps };
+    held.retain(|(restart, _)| *restart <= unarchived.max(oldest));
     let limit = |step| match step {
-        Step::Advance(name, to) if name == *held => {
-            (unarchived > *restart).then(|| Step::Advance(name, to.min(unarchived)))
-        }
+        Step::Advance(name, to) => match held.iter().find(|(_, held)| *held == name) {
+            Some((restart, _)) => (unarchived > *restart).then(|| Step::Advance(name, to.min(unarchived))),
+            None => Some(Step::Advance(name, to)),
+        },
         other => Some(other),
     };
     steps.into_iter().filter_map(limit).collect()
@@ -55,9 +56,9 @@ mod tests {
     }
 
     #[test]
-    fn one_slot_stays_with_the_unarchived_wal() {
+    fn the_slots_stay_with_the_unarchived_wal() {
         assert_eq!(after([10, 20], 95), [90, 90]);
-        assert_eq!(after([10, 20], 30), [90, 30]);
+        assert_eq!(after([10, 20], 30), [30, 30]);
         assert_eq!(after([30, 50], 30), [30, 90]);
         assert_eq!(after([50, 40], 30), [90, 40]);
     }
