@@ -188,12 +188,12 @@ fn look_after_primary(cx: &Context, session: &Session) -> Result<Option<Conditio
     let condition = sync::upkeep::look_after(cx, session, condition);
     let published = cx.notes.load().published.timeline;
     candidacy::note_here(cx, Role::Primary, published.map(Timeline));
+    unarchived::look_after(cx, session, Role::Primary, false);
     archive::look_after_primary(cx, session);
     slots::maintain(cx, Role::Primary, session);
     promotion_history::add_wait_for_address(cx);
     archiving::archive_past_partial(cx, session);
     archiving::archive_placeholders(cx, session);
-    unarchived::look_after(cx, session, Role::Primary, false);
     report::list_kept(cx);
     Ok(site::guard::two_writers(cx).or(condition))
 }

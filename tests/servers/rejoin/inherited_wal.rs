@@ -211,6 +211,30 @@ fn an_archive_that_is_unavailable_for_a_while_gets_every_segment() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_primary_that_is_promoted_again_keeps_its_backlog() {
+    let scene = Scene::new(Setup::WithoutRestoreCommand);
+    let mut names = scene.archived_segments(1);
+    names.extend(scene.late_segments(3));
+    scene.exchange();
+    scene.new.call("stop").run().expect_code(0);
+    scene.old.sql("checkpoint");
+    scene.old.crash();
+    scene.old.call("stop").run().expect_code(0);
+    scene.cluster.take_address_away();
+    scene.old.call("start").run().expect_code(0);
+    promote(&scene.cluster, &scene.old, &["srv1"]);
+    scene.old.sql("checkpoint");
+    fs::remove_file(scene.old.data.join("lags")).unwrap();
+    wait_until("the backlog is archived", || {
+        round(&scene.old, 8);
+        names.iter().all(|name| scene.path(name).exists()) && waiting(&scene.old).is_empty()
+    });
+    let warnings = scene.cluster.attributes.all(&format!("pgbaton_warnings-{}", scene.cluster.resource));
+    assert!(!format!("{warnings:?}").contains("archive"), "{warnings:?}");
+}
+
+#[test]
 fn a_standby_retains_unarchived_wal_and_releases_it_afterwards() {
     let scene = Scene::new(Setup::WithoutRestoreCommand);
     let late = scene.late_segments(1);

@@ -8,7 +8,7 @@ use crate::cluster::wal_retention;
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
 use crate::instance::wal::archive_status::Wal;
-use crate::instance::wal::{archive, timelines};
+use crate::instance::wal::{archive, timelines, unarchived};
 use crate::policy::archive::duplicates::{Found, Mark};
 use crate::policy::archive::extent::{Extent, Inheritance, inherit, segments};
 use crate::policy::warnings::ArchiveGap;
@@ -21,11 +21,15 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
     if !is_new && !round.is_due() {
         return Ok(());
     }
+    // Until it is handed back, that WAL would look archived or lost.
+    if unarchived::has_unarchived_aside(round.cx.instance()) {
+        return Ok(());
+    }
     round.pause();
     let history = timelines::lineage_of(round.cx.instance(), timeline).map_err(Failure::of)?;
     let stored = round.wal.extent(round.deadline).map_err(Failure::of)?;
     let known = match stored {
-        Some(stored) if is_new => Some(take_over(round, stored, &history)?),
+        Some(stored) if is_new && !succeeds_itself(round, &history) => Some(take_over(round, stored, &history)?),
         stored => stored,
     };
 
@@ -45,6 +49,12 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
         round.publish(Some(extent))?;
     }
     duplicates::look_after(round, &waiting, timeline)
+}
+
+/// The status files of a primary that is promoted again say what it has archived.
+fn succeeds_itself(round: &Round<'_>, history: &History) -> bool {
+    let previous = history.stretches().iter().rev().nth(1).map(|stretch| stretch.timeline);
+    previous.is_some() && previous == round.notes.inherited_on
 }
 
 /// Hands the predecessor's WAL to the archiver. One that was demoted has published more than this node has stored.
@@ -110,5 +120,8 @@ pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
     let end = wal.end_of_archived(timeline, deadline).ok()??;
     let waiting: Vec<_> = wal.waiting(deadline).ok()?.iter().map(|it| it.file).collect();
     let extent = extent.advanced(&waiting, Position { timeline, end });
-    wal_retention::begin_publishing_extent(cx.cluster(), Some(&extent)).ok()
+    let publishing = wal_retention::begin_publishing_extent(cx.cluster(), Some(&extent)).ok();
+    // The attribute does not outlast a stop of all nodes. Without the file there are duplicates, and no more.
+    let _ = wal.store_extent(Some(extent), deadline);
+    publishing
 }
