@@ -83,5 +83,9 @@ pub(crate) fn last_attempt(session: &Session, segment: u64, deadline: Deadline) 
 
 /// A switch does nothing in a segment that is empty, so a message is written first.
 pub(crate) fn complete_segment(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
-    session.query("select pg_logical_emit_message(false, 'pgbaton', ''), pg_switch_wal()", deadline).map(drop)
+    if session.is_true("select has_function_privilege('pg_switch_wal()', 'execute')", deadline)? {
+        session.query("select pg_logical_emit_message(false, 'pgbaton', ''), pg_switch_wal()", deadline).map(drop)
+    } else {
+        super::standbys::leave_segment_of(session, flushed(session, deadline)?, deadline)
+    }
 }

@@ -4,7 +4,7 @@ use super::{PAUSE_MS, Round};
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
 use crate::instance::wal::archive;
-use crate::policy::archive::duplicates::{Found, Mark, Step, Waiting, after_look_up, newest_skipped, next};
+use crate::policy::archive::duplicates::{Found, Mark, Outcome, Step, Waiting, after_look_up, newest_skipped, next};
 use crate::policy::archive::extent::WalFile;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, Timeline};
@@ -39,8 +39,13 @@ pub(super) fn look_after(round: &mut Round<'_>, waiting: &[Waiting], own: Timeli
     for (file, _) in marks.iter().filter(|(_, mark)| *mark == Mark::Archived) {
         log::info!("skipping {}: the archive refuses it, since it has it already", round.wal.name(*file));
     }
+    let leaves_nothing = waiting.iter().all(|it| marks.contains(&(it.file, Mark::Archived)));
     round.wal.mark(marks, round.deadline).map_err(Failure::of)?;
     progress::wake_archiver(round.cx.instance());
+    // Otherwise `pg_stat_archiver` shows a failure last, for hours on a quiet database.
+    if leaves_nothing && last.is_some_and(|it| it.outcome != Outcome::Archived) {
+        archiver::complete_segment(round.session, round.deadline).map_err(Failure::of)?;
+    }
     Ok(())
 }
 
