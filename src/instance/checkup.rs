@@ -29,11 +29,12 @@ const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archiv
 /// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
 const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts and is_valid) as failover_slots, \
      string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true) as local_slots, \
-     string_agg(name, ', ' order by name) filter (where lasts and not is_valid) as invalid_slots, \
+     string_agg(name, ', ' order by name) filter (where is_logical and not is_valid) as invalid_slots, \
      string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true and not active) as idle_slots, \
      string_agg(name, ', ' order by name) as slots \
      from (select slot_name::text as name, active, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
-     to_jsonb(slot) ->> 'invalidation_reason' is null as is_valid, \
+     to_jsonb(slot) ->> 'invalidation_reason' is null \
+     and to_jsonb(slot) ->> 'wal_status' is distinct from 'lost' as is_valid, \
      slot_type = 'logical' as is_logical from pg_replication_slots slot where not temporary) as slots";
 
 /// The standbys whose connection is not encrypted. Only a role with `pg_monitor` sees other roles' connections.

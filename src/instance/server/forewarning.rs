@@ -13,7 +13,8 @@ pub(crate) const SLOT_USE: &str = "select concat_ws(' ', slot_name, active, \
      greatest(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - restart_lsn, 0), \
      greatest((pg_control_checkpoint()).redo_lsn - restart_lsn, 0), least(pg_size_bytes(current_setting('max_wal_size')), \
      pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) / 2), \
-     greatest(age(xmin), age(catalog_xmin), 0), current_setting('autovacuum_freeze_max_age')) as slot_use \
+     greatest(case when to_jsonb(slot) ->> 'wal_status' = 'lost' then 0 else greatest(age(xmin), age(catalog_xmin)) end, 0), \
+     current_setting('autovacuum_freeze_max_age')) as slot_use \
      from pg_replication_slots slot \
      where not temporary and not (pg_is_in_recovery() and to_jsonb(slot) @> '{\"synced\": true}') order by slot_name";
 

@@ -102,7 +102,7 @@ pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let invalid = get(answer, "invalid_slots");
     only_if(is_wanted || [lasting, others, invalid] != [""; 3])?;
     if !invalid.is_empty() {
-        sheet.warn(format!("{primary} has invalidated these failover slots: {invalid}; drop them, and subscribe anew"));
+        sheet.warn(format!("{primary} has invalidated these logical slots: {invalid}; drop them, and subscribe anew"));
     }
     if !others.is_empty() {
         sheet.warn(format!(
