@@ -249,9 +249,11 @@ impl Plan<'_> {
                 used.display()
             )));
         }
+        let released = if is_fixed(data) { mount_point::check_room_above(data)? } else { 0 };
         let volume = data.ancestors().find_map(|it| nix::sys::statvfs::statvfs(it).ok());
         // An unfinished copy gives its space back.
-        match volume.map(|it| it.blocks_available() * it.fragment_size()).filter(|_| !self.unfinished().exists()) {
+        let free = volume.map(|it| it.blocks_available() * it.fragment_size() + released);
+        match free.filter(|_| !self.unfinished().exists()) {
             Some(free) if free < *bytes => {
                 Err(refused(format!("the copy needs {}, and {} has {} free", size(*bytes), data.display(), size(free))))
             }
@@ -295,8 +297,9 @@ impl Plan<'_> {
         );
         runner.run(&format!("have {host} forget any earlier copy"), source.psql().input(&release))?;
         if unfinished.exists() {
-            // Whatever lies beside it in a data directory has been moved out of it.
-            let moved = if unfinished.starts_with(data) { contents(data) } else { Vec::new() };
+            // Whatever lies beside it in a data directory has been moved out of it, unless that is a whole instance.
+            let is_half_moved = unfinished.starts_with(data) && !self.server.paths.exists();
+            let moved = if is_half_moved { contents(data) } else { Vec::new() };
             let remove = self.as_owner("rm").args(["-rf", "--one-file-system"]).args(self.leftovers());
             let remove = remove.args(moved).arg(&unfinished);
             runner.run("remove an unfinished copy", remove)?;

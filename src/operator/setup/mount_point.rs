@@ -1,13 +1,18 @@
 //! A data directory that cannot be renamed gets its copy entry by entry. `PG_VERSION` leaves first and comes last, so a
 //! directory that has it is complete.
 
+use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use nix::sys::statvfs::statvfs;
 
 use super::runner::{Call, Runner};
 use super::server::Server;
 use crate::instance::files::layout::entries;
-use crate::operator::error::Error;
+use crate::operator::error::{Error, refused};
 use crate::sys::is_mount_point;
+use crate::types::size;
 
 /// The directory of a copy that is being made: inside such a data directory, and a suffix to any other.
 pub(super) const UNFINISHED: &str = ".pgbaton-unfinished";
@@ -22,6 +27,31 @@ pub(super) fn is_fixed(data: &Path) -> bool {
 pub(super) fn contents(data: &Path) -> Vec<PathBuf> {
     let names = entries(data).into_iter().filter(|name| *name != "lost+found" && *name != UNFINISHED);
     names.map(|name| data.join(name)).collect()
+}
+
+/// Refuses if the volume above cannot take the contents. Returns the bytes that their move frees.
+pub(super) fn check_room_above(data: &Path) -> Result<u64, Error> {
+    let device = |path: &Path| fs::metadata(path).map(|it| it.dev()).ok();
+    let Some(above) = data.parent().filter(|above| device(above) != device(data)) else { return Ok(0) };
+    let bytes = contents(data).iter().map(|path| bytes_in(path)).sum();
+    match statvfs(above).map(|it| it.blocks_available() * it.fragment_size()) {
+        Ok(free) if free < bytes => Err(refused(format!(
+            "{} holds {}, which would be kept in {} with {} free; stop its server, and move or remove that yourself",
+            data.display(),
+            size(bytes),
+            above.display(),
+            size(free)
+        ))),
+        _ => Ok(bytes),
+    }
+}
+
+fn bytes_in(path: &Path) -> u64 {
+    match fs::symlink_metadata(path) {
+        Ok(it) if it.is_dir() => entries(path).iter().map(|name| bytes_in(&path.join(name))).sum(),
+        Ok(it) => it.len(),
+        Err(_) => 0,
+    }
 }
 
 /// Moves the contents to `aside`, which is on the volume above.
