@@ -153,7 +153,14 @@ pub(crate) fn find(installed: &[Paths], data: Option<&Path>) -> Result<Paths, St
 /// The file that the server in this directory has read at its last start. Patroni keeps one in the data directory,
 /// whatever Debian's `/etc/postgresql` says about that.
 fn last_config_file(data: &Path) -> Option<PathBuf> {
-    config_file_in(&read_small(&data.join("postmaster.opts")).ok()?).filter(|file| file.is_absolute() && file.exists())
+    let file = config_file_in(&read_small(&data.join("postmaster.opts")).ok()?)?;
+    // A copy of a data directory still has the original's options.
+    let is_of_another = file.with_file_name("PG_VERSION").exists() && !is_same(file.parent()?, data);
+    (file.is_absolute() && file.exists() && !is_of_another).then_some(file)
+}
+
+fn is_same(one: &Path, other: &Path) -> bool {
+    one.canonicalize().is_ok_and(|one| other.canonicalize().is_ok_and(|other| one == other))
 }
 
 /// By the command line in `postmaster.opts`, which puts each argument in double quotes and escapes nothing.

@@ -197,7 +197,9 @@ impl Server {
     }
 
     pub(super) fn start(&self, runner: &Runner) -> Result<(), Error> {
-        let unit = self.paths.unit().filter(|unit| unit::property(unit, "LoadState") == "loaded");
+        // Debian's unit would give it the files that it does not read.
+        let unit = self.paths.unit().filter(|_| self.paths.unused_configuration().is_none());
+        let unit = unit.filter(|unit| unit::property(unit, "LoadState") == "loaded");
         runner.run(
             "start the server",
             unit.map_or_else(|| self.pg_ctl("start"), |it| Call::of("systemctl start").arg(it)),
