@@ -267,7 +267,11 @@ pub(super) fn add_settings(runner: &Runner, server: &Server, settings: &[(&str, 
     let lines: String = settings.iter().map(|(name, value)| setting_line(name, value)).collect();
     let replaced: Vec<_> = settings.iter().map(|(name, _)| format!("{name} ")).collect();
     let append = |before: &[u8]| [&without_lines(before, &replaced), lines.as_bytes()].concat();
-    server.edit(runner, &server.conf_d().join("pgbaton.conf"), &lines, append)
+    // A command for the archive may hold a password.
+    let show =
+        |(name, value): &(&str, String)| setting_line(name, if name.ends_with("_command") { "..." } else { value });
+    let shown: String = settings.iter().map(show).collect();
+    server.edit(runner, &server.conf_d().join("pgbaton.conf"), &shown, append)
 }
 
 /// Writes the role's `rules`, the settings that are lacking, and `primary_conninfo`. The server is not reloaded.
