@@ -220,19 +220,17 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
 
 /// A publisher skips what a subscriber has confirmed once, and only logs that (`CreateDecodingContext` in logical.c).
 fn warn_of_subscriptions(run: &Run<'_>, way_back: &WayBack) {
-    const EFFECT: &str = "go on by themselves, and never get the rows that are given up; copy their tables anew, \
-                          see \"Subscriptions\" in pgbaton-upgrades(7)";
-    if way_back.from < KEEPS_LOGICAL_REPLICATION {
-        return;
-    }
+    const CURE: &str = "never get the rows that are given up; copy their tables anew, see \"Subscriptions\" in \
+                        pgbaton-upgrades(7)";
+    let fate = if way_back.from < KEEPS_LOGICAL_REPLICATION { "are gone" } else { "go on by themselves" };
     let running: Vec<_> = run.overview.status.members.iter().filter(|member| member.holds_its_port()).collect();
     let sql = "select string_agg(subname, ', ' order by subname) as names, count(subname) from pg_subscription";
     let answers = overview::ask(&run.overview, &running, &[sql.to_owned()], run.context.options.deadline(5));
     let answer = answers.into_iter().filter_map(|(_, answer)| answer.ok()).find(|it| it.text("count").is_some());
     match answer.as_ref().map(|answer| answer.text("names").unwrap_or_default()) {
         Some("") => {}
-        Some(names) => run.warn(&format!("the subscriptions {names} {EFFECT}")),
-        None => run.warn(&format!("if the database has subscriptions, they {EFFECT}")),
+        Some(names) => run.warn(&format!("the subscriptions {names} {fate}, and {CURE}")),
+        None => run.warn(&format!("if the database has subscriptions, they {fate}, and {CURE}")),
     }
 }
 
