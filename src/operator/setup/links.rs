@@ -1,6 +1,6 @@
 //! Further links of Corosync. The first is by the node's name.
 
-use std::net::ToSocketAddrs;
+use std::net::{IpAddr, ToSocketAddrs};
 
 use super::machine;
 use crate::operator::error::{Error, refused};
@@ -45,10 +45,11 @@ impl Links {
                 given + 1
             )));
         }
-        let mut taken = Vec::new();
+        let file = machine::corosync_conf();
+        let mut taken: Vec<_> =
+            corosync::addresses_without(&file, new).iter().filter_map(|host| resolve(host)).collect();
         for host in new.iter().flat_map(|node| [vec![node.to_string()], self.of(node)].concat()).filter(|_| given > 0) {
-            let found = (host.as_str(), 0).to_socket_addrs().ok().and_then(|mut all| all.next());
-            let Some(address) = found.map(|it| it.ip()).filter(|address| !address.is_loopback()) else {
+            let Some(address) = resolve(&host) else {
                 return Err(refused(format!(
                     "{host} resolves to no network address; add it to /etc/hosts on all nodes"
                 )));
@@ -60,4 +61,8 @@ impl Links {
         }
         Ok(())
     }
+}
+
+fn resolve(host: &str) -> Option<IpAddr> {
+    Some((host, 0).to_socket_addrs().ok()?.next()?.ip()).filter(|address| !address.is_loopback())
 }

@@ -31,6 +31,13 @@ fn link_numbers(file: &str) -> Vec<u8> {
     (1..8).filter(|number| find(file, &format!("ring{number}_addr")).is_some()).collect()
 }
 
+/// The other nodes' addresses on all links.
+pub(crate) fn addresses_without(file: &str, nodes: &[NodeName]) -> Vec<String> {
+    let others = nodes.iter().fold(file.to_owned(), |text, node| without(&text, node));
+    let of_line = |line| (0..8).find_map(|number| value(line, &format!("ring{number}_addr")));
+    others.lines().filter_map(of_line).map(str::to_owned).collect()
+}
+
 pub(crate) fn further_links(file: &str) -> usize {
     link_numbers(file).len()
 }

@@ -39,6 +39,7 @@ fn create_and_add(lab: &Lab) -> Verdict {
 
     says(lab, "srv3", "pgbaton node prepare --from srv1 --yes", 0, &[])?;
     says(lab, "srv1", &format!("pgbaton node add srv3 {FENCE}"), 107, &["Corosync has 2 links"])?;
+    says(lab, "srv1", &format!("pgbaton node add srv3 --link srv1-heartbeat {FENCE}"), 107, &["like another link"])?;
     says(lab, "srv1", &format!("pgbaton node add srv3 --link %n-heartbeat {FENCE}"), 0, &[])?;
     lab.flush_disks();
     lab.wait_for_full_strength()?;
