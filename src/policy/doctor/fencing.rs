@@ -68,6 +68,17 @@ fn can_fence(device: &Device, node: &str) -> Option<bool> {
     }
 }
 
+/// SBD resets a node whose Pacemaker has ended. An administrator's own choice stays.
+pub(crate) fn reaction(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let name = name_in_use(facts, "fencing-reaction", "fence-reaction");
+    if facts.property(name).is_empty() && !is_true(facts.property("have-watchdog")) {
+        sheet
+            .note(format!("{name} is not set: Pacemaker stays down on a fenced node that boots before it was missed"))
+            .cure(set_property(name, "panic"));
+    }
+    Ok(())
+}
+
 pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (devices, status) = (&facts.configuration.devices, &facts.overview.status);
     only_if(!devices.is_empty())?;

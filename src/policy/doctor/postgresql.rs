@@ -179,8 +179,7 @@ pub(crate) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
         if let Some(nodes) = facts.nodes_with("restores", "f", sheet) {
             sheet.warn(format!(
                 "restore_command is not set on {nodes}, unlike on the other nodes: no rewind, restore or standby there \
-                 can use the archive; share it with {}",
-                facts.set("restore_command", "...")
+                 can use the archive; share the others' with pgbaton settings set"
             ));
         }
     }

@@ -73,7 +73,7 @@ pub(crate) fn healthy() -> Facts {
             .map(|(it, s)| (it, Duration::from_secs(s)))
             .into(),
         configuration: Configuration {
-            properties: pairs("start-failure-is-fatal=false"),
+            properties: pairs("start-failure-is-fatal=false fence-reaction=panic"),
             default_timeout: Some("5min".to_owned()),
             devices: vec![device],
             ..Configuration::default()
@@ -314,13 +314,13 @@ fn what_was_not_seen_is_never_ok() {
     apply(&mut facts, "cluster down; parameter sync=on");
     let why = || "unknown".to_owned();
     (facts.local, facts.corosync, facts.systemd) = (Err(why()), Err(why()), Err(why()));
-    facts.has_tickle_tcp = Err(why());
+    (facts.has_tickle_tcp, facts.former_manager, facts.restore_status) = (Err(why()), Err(why()), Err(why()));
     for answers in [&mut facts.servers, &mut facts.streaming, &mut facts.rewinding] {
         answers[0].1 = Err(Silence::NotAsked(why()));
     }
     let by_configuration = "maintenance constraints pgbouncer-paused unfinished-change fencing record \
                             parameters scheduled sync-standbys clone monitors timeouts reload-timeout \
-                            start-failure thresholds pacemaker-versions address-managed address-order fence-devices";
+                            start-failure thresholds pacemaker-versions address-managed address-order fence-devices fence-reaction";
     assert_eq!(with_grade(&facts, |grade| grade == Grade::Ok).join(" "), by_configuration);
 }
 

@@ -261,6 +261,7 @@ pub(crate) static TABLE: &[Row] = &[
     local("links", corosync::links, "two links, both up"),
     setup("fence-devices", fencing::devices, "a fence device for every node"),
     setup("fence-monitors", fencing::monitors, "fence devices whose monitors succeed"),
+    setup("fence-reaction", fencing::reaction, "a fence-reaction, for a node that boots quickly"),
     setup("drill", fencing::drills, "a drill of each node's fencing"),
     local("watchdog", fencing::watchdog, "timeouts that leave SBD a margin"),
     local("systemd", node::units, "Pacemaker started at boot, and PostgreSQL not"),
