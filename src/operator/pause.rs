@@ -50,8 +50,8 @@ pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
 
 fn begin_pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     let out = Context::to_change(options)?.out;
-    let risk = "While paused, a server that dies is not recovered, and synchronous commits wait for a standby that you \
-                stop. If the primary's node leaves, no standby is promoted and the address stops. Do not stop \
+    let risk = "While paused, a server that dies is not recovered, and synchronous commits and failover slots wait for a \
+                standby that you stop. If the primary's node leaves, no standby is promoted and the address stops. Do not stop \
                 Pacemaker on a node, or refresh or clean up the resource; see pgbaton-operations(7).";
     out.labelled(Tone::Warning, "", risk);
     course::begin(arguments.yes, "Pause?", "yes")?;
