@@ -31,6 +31,31 @@ if [ "$(crm_resource --resource pgsql --get-parameter follow 2>/dev/null)" != pr
     exit 1
 fi
 
+# Pacemaker stops a deleted resource wherever its probe has failed, and fences the node if that fails too. So it is told
+# to leave such resources alone until it has forgotten the probes.
+take_out() {
+    local orphans=(crm_attribute --type crm_config --name stop-orphan-resources) before
+    before=$("${orphans[@]}" --query --quiet 2>/dev/null || true)
+    "${orphans[@]}" --update false
+    cibadmin --delete-all --force --xpath "//constraints/*[@rsc='pgsql-address' or @then='pgsql-address'] | //group[@id='pgsql-address']"
+    for _ in $(seq 30); do
+        if ! cibadmin --query --xpath "//lrm_resource[@id='$cloud']" >/dev/null 2>&1; then
+            if [ -n "$before" ]; then "${orphans[@]}" --update "$before"; else "${orphans[@]}" --delete >/dev/null; fi
+            return
+        fi
+        crm_resource --refresh --resource "$cloud" >/dev/null 2>&1 || true
+        sleep 2
+    done
+    echo "Pacemaker still remembers $cloud; leave stop-orphan-resources=false until crm_mon no longer lists it" >&2
+    exit 1
+}
+
+# An interrupted run has left the address unmanaged and stopped.
+if cibadmin --query --xpath "//group[@id='pgsql-address']/meta_attributes/nvpair[@name='is-managed']" >/dev/null 2>&1 &&
+    ! crm_resource --locate --resource "$cloud" 2>/dev/null | grep -q 'is running on'; then
+    take_out
+fi
+
 # Everything below becomes one change, so that the address does not start before its constraints are there.
 cib=$(mktemp)
 trap 'rm -f "$cib" "$cib.before"' EXIT
@@ -65,13 +90,12 @@ pcs cluster cib-push "$cib" diff-against="$cib.before"
 crm_resource --wait --timeout 300 || true
 probes="//lrm_resource[@id='$cloud']/lrm_rsc_op[@operation='monitor' and @rc-code='7']"
 clean=$(cibadmin --query --xpath "$probes" 2>/dev/null | grep -o 'on_node="[^"]*"' | sort -u | wc -l || true)
-nodes=$(crm_node --partition | wc -w)
+nodes=$(crm_node --list | wc -l)
 if [ "$clean" -lt "$nodes" ]; then
     crm_mon --one-shot --exclude=all --include=failures >&2 || true
-    cibadmin --delete-all --force --xpath "//constraints/*[@rsc='pgsql-address' or @then='pgsql-address'] | //group[@id='pgsql-address']"
-    crm_resource --refresh --resource "$cloud" >/dev/null 2>&1 || crm_resource --cleanup >/dev/null
+    take_out
     echo "$agent works on only $clean of $nodes nodes, so the address was taken out again;" \
-        "give every node its tools, credentials and parameters, and repeat this" >&2
+        "start every node, give it its tools, credentials and parameters, and repeat this" >&2
     exit 1
 fi
 crm_resource --resource pgsql-address --meta --delete-parameter is-managed >/dev/null
