@@ -145,7 +145,7 @@ released! {
         set_unarchived_aside }
     ocf { ADVISED Action Advised CLONE_ATTRIBUTES DESCRIPTION Environment Meta Moment Notification Operation Request
         SUMMARY meta_data report }
-    operator { Caller Command CommandLine parse run }
+    operator { Caller Command CommandLine Invocation parse run }
     operator::abandon { Arguments }
     operator::context { Context named no_quorum }
     operator::convert { Arguments }
