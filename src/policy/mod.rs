@@ -19,6 +19,7 @@ pub(crate) mod instance_state;
 pub mod lag;
 pub mod lifecycle;
 pub(crate) mod listening;
+pub(crate) mod loaded_certificate;
 pub(crate) mod log_time;
 pub mod login;
 pub(crate) mod next_start;

@@ -8,8 +8,9 @@ use crate::instance::server::forewarning::{self, Configured};
 use crate::instance::server::upstream;
 use crate::instance::wal::backlog;
 use crate::instance::{Instance, Session, SqlError};
+use crate::policy::loaded_certificate::CertificateMemory;
 use crate::policy::warnings::{
-    ArchiveCause, Archiver, Certificate, CertificateMemory, NotLoaded, Purpose, Readings, ServerReadings, Unnamed,
+    ArchiveCause, Archiver, Certificate, NotLoaded, Purpose, Readings, ServerReadings, Unnamed,
 };
 use crate::sys::Deadline;
 use crate::types::{Conninfo, Follow, NodeName};

@@ -14,7 +14,8 @@ use crate::instance::server::{connect, loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
 use crate::policy::health::{Facts, Replication, Wanted};
 use crate::policy::lag::ReplayLags;
-use crate::policy::warnings::{self, CertificateMemory};
+use crate::policy::loaded_certificate::CertificateMemory;
+use crate::policy::warnings;
 use crate::sys::{Deadline, in_time};
 use crate::types::{NodeName, Role, SharedSettings, State};
 

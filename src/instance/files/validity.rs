@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use super::io::read_up_to;
 use super::{as_owner, settings};
 use crate::instance::Instance;
+use crate::policy::loaded_certificate::Examined;
 use crate::policy::settings::Settings;
-use crate::policy::warnings::Examined;
 use crate::sys::{Deadline, Program, now};
 use crate::types::{Moment, stable_hash};
 
