@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::marker::as_owner;
-use super::programs::BETWEEN_ANSWERS;
+use super::programs::{BETWEEN_ANSWERS, SESSION};
 use crate::instance::directories::tree;
 use crate::instance::files::{control, pidfile};
 use crate::instance::server::connect;
@@ -46,10 +46,6 @@ const WITH_SYSTEM_OIDS: &str = "select format('%I.%I.%I', current_database(), ns
 const GRANTS: &str = "select format('grant %I to %I', granted.rolname, own.rolname) from pg_roles granted, pg_roles own \
      where granted.rolname in ('pg_checkpoint', 'pg_use_reserved_connections') \
      and shobj_description(own.oid, 'pg_authid') = 'pgbaton' and not pg_has_role(own.oid, granted.oid, 'member')";
-
-/// Overrides what a database or role sets for its clients. No standby may be there yet to confirm a commit.
-pub(super) const SESSION: &str = "-c synchronous_commit=local -c default_transaction_read_only=off \
-    -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c role=none";
 
 pub(crate) fn ask(instance: &Instance, deadline: Deadline) -> Result<Database, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;

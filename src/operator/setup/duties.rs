@@ -38,7 +38,8 @@ impl Duties {
         let mut duties = Duties::default();
         let of_patroni = manager.map(|it| it.unit.clone()).or(server.service()).filter(|it| it.starts_with("patroni"));
         if let Some(unit) = &of_patroni {
-            let shared = serde_json::from_slice(&server.read(&server.paths.data.join(SHARED))?).unwrap_or_default();
+            let shared = serde_json::from_slice(&super::server::read(server, &server.paths.data.join(SHARED))?)
+                .unwrap_or_default();
             let local = own_configuration(server, unit).unwrap_or_else(|| {
                 duties.all.push(Duty::left(format!(
                     "the configuration file of {unit} cannot be read; look for its tags, callbacks and recovery_conf"
@@ -147,7 +148,8 @@ fn own_configuration(server: &Server, unit: &str) -> Option<Value> {
 }
 
 fn read_yaml(server: &Server, file: &Path) -> Option<Value> {
-    let documents = YamlLoader::load_from_str(&String::from_utf8(server.read(file).ok()?).ok()?).ok()?;
+    let documents =
+        YamlLoader::load_from_str(&String::from_utf8(super::server::read(server, file).ok()?).ok()?).ok()?;
     documents.first().map(as_json).filter(Value::is_object)
 }
 

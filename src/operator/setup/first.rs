@@ -291,7 +291,8 @@ pub(super) fn configure(
     if !includes_conf_d(server)? {
         runner.run("create conf.d", Call::by(&server.owner, "mkdir").arg("-p").arg(server.conf_d()))?;
         server.edit(runner, &server.paths.config, INCLUDE, |before| [before, b"\n", INCLUDE.as_bytes()].concat())?;
-    } else if server.paths.exists() && !reads_shared_settings_last(&server.read(&server.paths.config)?) {
+    } else if server.paths.exists() && !reads_shared_settings_last(&super::server::read(server, &server.paths.config)?)
+    {
         let lines = last_includes();
         let earlier: Vec<_> = lines.lines().collect();
         let append = |before: &[u8]| [&without_lines(before, &earlier), lines.as_bytes()].concat();

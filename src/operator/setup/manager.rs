@@ -123,7 +123,7 @@ fn loaded(pattern: &str) -> Result<Vec<String>, Error> {
 }
 
 fn read_shared(server: &Server) -> Result<Vec<u8>, Error> {
-    server.read(&server.paths.data.join(SHARED))
+    super::server::read(server, &server.paths.data.join(SHARED))
 }
 
 fn is_patroni_paused(server: &Server) -> Result<bool, Error> {

@@ -231,10 +231,6 @@ impl Server {
     }
 
     /// As the system user. A missing file is empty.
-    pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>, Error> {
-        installation::read(&self.instance, path).map_err(refused)
-    }
-
     /// Changes a file, unless it is as wanted. `shown` are the new lines.
     pub(super) fn edit(
         &self,
@@ -279,4 +275,9 @@ impl Server {
         let new = |before: &[u8]| [line.into_bytes(), without_lines(before, &[&key])].concat();
         self.edit(runner, &self.owner.home().join(".pgpass"), &format!("{key}{HIDDEN}"), new)
     }
+}
+
+/// One of its files, as its owner sees it.
+pub(super) fn read(server: &Server, path: &Path) -> Result<Vec<u8>, Error> {
+    installation::read(&server.instance, path).map_err(refused)
 }

@@ -1,6 +1,6 @@
 //! Gets the archiver past files that another node has archived; see [`crate::policy::archive::duplicates`].
 
-use super::{PAUSE_MS, Round};
+use super::round::{PAUSE_MS, Round};
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
 use crate::instance::wal::archive;

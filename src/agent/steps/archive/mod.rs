@@ -2,37 +2,22 @@
 
 mod duplicates;
 mod primary;
+mod round;
 mod standby;
 
 use std::time::Duration;
 
 pub(crate) use primary::begin_handing_over;
+use round::Round;
 
 use crate::agent::context::Context;
-use crate::agent::notes::ArchivingNotes;
-use crate::cluster::{finish, wal_retention};
-use crate::instance::server::archiver;
 use crate::instance::wal::archive_status::Wal;
 use crate::instance::{Following, Session};
 use crate::policy::archive::ArchiveMode;
-use crate::policy::archive::extent::Extent;
-use crate::sys::{Deadline, ms_since_boot};
 use crate::types::Failure;
-
-/// The time between two rounds. An older extent means more duplicates after a failover, never a gap.
-const PAUSE_MS: u64 = 10_000;
 
 /// The time limit for one round.
 const TIME: Duration = Duration::from_secs(4);
-
-/// One round of a monitor, with the notes for the next.
-struct Round<'a> {
-    cx: &'a Context,
-    session: &'a Session,
-    wal: Wal<'a>,
-    notes: ArchivingNotes,
-    deadline: Deadline,
-}
 
 /// Takes over what the last primary has not archived, and publishes what the archive has.
 pub(crate) fn look_after_primary(cx: &Context, session: &Session) {
@@ -63,39 +48,4 @@ fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>)
             notes.warnings.due_ms = 0;
         }
     });
-}
-
-impl Round<'_> {
-    fn refresh_settings(&mut self) -> Result<(), Failure> {
-        if self.notes.loaded_at == self.session.loaded_at() {
-            return Ok(());
-        }
-        let (mode, segment) = archiver::setup(self.session, self.deadline).map_err(Failure::of)?;
-        self.wal = Wal::of(self.cx.instance(), segment);
-        if mode == ArchiveMode::Off {
-            self.wal.store_extent(None, self.deadline).map_err(Failure::of)?;
-            if self.notes.inherited_on.is_some() {
-                self.publish(None)?;
-            }
-            self.notes = ArchivingNotes::default();
-        }
-        (self.notes.mode, self.notes.segment) = (mode, segment);
-        self.session.loaded_at().clone_into(&mut self.notes.loaded_at);
-        Ok(())
-    }
-
-    fn is_due(&self) -> bool {
-        ms_since_boot() >= self.notes.due_ms
-    }
-
-    fn pause(&mut self) {
-        self.notes.due_ms = ms_since_boot() + PAUSE_MS;
-    }
-
-    fn publish(&mut self, extent: Option<Extent>) -> Result<(), Failure> {
-        let publishing = wal_retention::begin_publishing_extent(self.cx.cluster(), extent.as_ref());
-        finish(publishing, self.deadline).map_err(Failure::of)?;
-        self.notes.published = extent;
-        Ok(())
-    }
 }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{PAUSE_MS, Round, duplicates};
+use super::duplicates;
+use super::round::{PAUSE_MS, Round};
 use crate::agent::context::Context;
 use crate::cluster::wal_retention;
 use crate::instance::process::progress;

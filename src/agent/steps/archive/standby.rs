@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Round;
+use super::round::Round;
 use crate::agent::notes::time_since;
 use crate::cluster::wal_retention;
 use crate::instance::Following;
