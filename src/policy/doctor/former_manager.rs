@@ -5,7 +5,7 @@ use core::net::IpAddr;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet};
 use crate::policy::setup::configuration::{INCLUDE_SHARED, is_patronis, reads_shared_settings_last};
-use crate::types::for_shell;
+use crate::types::{as_user, for_shell};
 
 /// What is known of that.
 #[derive(Debug, Default)]
@@ -20,10 +20,11 @@ pub(crate) fn patronis_file(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let text = &facts.former_manager.as_ref()?.configuration;
     if is_patronis(text) && !reads_shared_settings_last(text) {
         let file = facts.parameters.config_file().display().to_string();
-        let append = format!("runuser -u {} -- tee -a {}", for_shell(&facts.parameters.system_user), for_shell(&file));
+        let line = format!("$a {INCLUDE_SHARED}");
+        let append = as_user(&facts.parameters.system_user, &["sed", "-i", "--follow-symlinks", &line, &file]);
         sheet
             .warn(format!("{file} is Patroni's, and overrides the shared settings with all that Patroni had set"))
-            .cure(format!("echo \"{INCLUDE_SHARED}\" | {append} && {}", facts.own("reload")));
+            .cure(format!("{append} && {}", facts.own("reload")));
     }
     Ok(())
 }
