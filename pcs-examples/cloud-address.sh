@@ -37,7 +37,7 @@ take_out() {
     local orphans=(crm_attribute --type crm_config --name stop-orphan-resources) before
     before=$("${orphans[@]}" --query --quiet 2>/dev/null || true)
     "${orphans[@]}" --update false
-    cibadmin --delete-all --force --xpath "//constraints/*[@rsc='pgsql-address' or @then='pgsql-address'] | //group[@id='pgsql-address']"
+    cibadmin --delete-all --force --xpath "//group[@id='pgsql-address']"
     for _ in $(seq 30); do
         if ! cibadmin --query --xpath "//lrm_resource[@id='$cloud']" >/dev/null 2>&1; then
             if [ -n "$before" ]; then "${orphans[@]}" --update "$before"; else "${orphans[@]}" --delete >/dev/null; fi
@@ -56,7 +56,6 @@ if cibadmin --query --xpath "//group[@id='pgsql-address']/meta_attributes/nvpair
     take_out
 fi
 
-# Everything below becomes one change, so that the address does not start before its constraints are there.
 cib=$(mktemp)
 trap 'rm -f "$cib" "$cib.before"' EXIT
 pcs cluster cib "$cib"
@@ -79,11 +78,6 @@ fi
 pcs -f "$cib" resource group add pgsql-address "${members[@]}"
 pcs -f "$cib" resource meta pgsql-address is-managed=false
 
-# The constraints of three-nodes-vip.sh, which gives their reasons.
-pcs -f "$cib" constraint colocation add pgsql-address with Promoted pgsql-clone
-pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-address symmetrical=false kind=Mandatory
-pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-address symmetrical=false kind=Optional
-
 pcs cluster cib-push "$cib" diff-against="$cib.before"
 
 # A probe that finds nothing running has the code 7.
@@ -98,4 +92,16 @@ if [ "$clean" -lt "$nodes" ]; then
         "start every node, give it its tools, credentials and parameters, and repeat this" >&2
     exit 1
 fi
-crm_resource --resource pgsql-address --meta --delete-parameter is-managed >/dev/null
+
+# One change, so that the address does not start before its constraints are there. They come only now, since the primary
+# would follow an unmanaged address to a node where its probe has failed.
+pcs cluster cib "$cib"
+cp "$cib" "$cib.before"
+pcs -f "$cib" resource meta pgsql-address is-managed=
+
+# The constraints of three-nodes-vip.sh, which gives their reasons.
+pcs -f "$cib" constraint colocation add pgsql-address with Promoted pgsql-clone
+pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-address symmetrical=false kind=Mandatory
+pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-address symmetrical=false kind=Optional
+
+pcs cluster cib-push "$cib" diff-against="$cib.before"

@@ -79,6 +79,7 @@ fn without_credentials(lab: &Lab, directory: &str, example: &str) -> Verdict {
         says(lab, "srv1", &format!("set -e\n{directory}\n{example}"), 1, &["was taken out again"])?;
         lab.wait_until_idle()?;
         lab.assert_nobody_fenced(&boots)?;
+        lab.assert_primary("srv1")?;
         lab.wait_until_all_is_well("srv1")?;
         nodes.iter().try_for_each(|node| lab.run(node, &["rm", REFUSES]).map(drop))?;
     }
