@@ -180,6 +180,9 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
     if !arguments.dry_run {
         course::begin_unasked()?;
         primary = Some(grant(sites, (best, put_on_record(&activation)?), occasion, arguments)?);
+        if occasion == Occasion::Lost {
+            sites.context.out.say("If WAL is archived, take a new base backup: the other site may have left a gap.");
+        }
     }
     let details = json!({
         "accepted": {"timeline": accepted.timeline.0, "lsn": accepted.end.to_string()},
