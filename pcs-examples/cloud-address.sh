@@ -50,9 +50,9 @@ take_out() {
     exit 1
 }
 
-# An interrupted run has left the address unmanaged and stopped.
+# An interrupted run has left the address without its constraints.
 if cibadmin --query --xpath "//group[@id='pgsql-address']/meta_attributes/nvpair[@name='is-managed']" >/dev/null 2>&1 &&
-    ! crm_resource --locate --resource "$cloud" 2>/dev/null | grep -q 'is running on'; then
+    ! cibadmin --query --xpath "//rsc_colocation[@rsc='pgsql-address']" >/dev/null 2>&1; then
     take_out
 fi
 
