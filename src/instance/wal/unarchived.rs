@@ -51,6 +51,11 @@ pub fn has_unarchived_aside(instance: &Instance) -> bool {
     fs::symlink_metadata(instance.data_directory().join("pg_wal").join(ASIDE)).is_ok()
 }
 
+/// The same by the files. A status file that was left over keeps the directory, but is no WAL.
+pub(crate) fn has_files_aside(instance: &Instance) -> bool {
+    names(&instance.data_directory().join("pg_wal").join(ASIDE)).is_ok_and(|names| !names.is_empty())
+}
+
 /// Whether there is WAL that a primary's archiver would archive. For a former primary, `was_primary` is the segment
 /// size: its status files may have been lost in a power failure.
 ///

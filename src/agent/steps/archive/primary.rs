@@ -23,7 +23,7 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
         return Ok(());
     }
     // Until it is handed back, that WAL would look archived or lost.
-    if unarchived::has_unarchived_aside(round.cx.instance()) {
+    if unarchived::has_files_aside(round.cx.instance()) {
         return Ok(());
     }
     round.pause();
