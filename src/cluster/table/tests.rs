@@ -118,7 +118,8 @@ impl Released {
         self.texts(&CONNECTIONS, "pgbaton-pgsql-connections", Private, &[connections]);
         self.texts(&RING, "pgbaton-pgsql-ring", Private, &["86400123"]);
         self.texts(&HOLD, "pgbaton-pgsql-hold", Private, &["none", "srv2=0/5000000 srv3=-"]);
-        let extents = ["1 0/2000000 3 5A/1F000000 -", "1 0/9000000 3 0/A000000 0/5000000"];
+        let extents =
+            ["1 0/2000000 3 5A/1F000000 -", "1 0/9000000 3 0/A000000 0/5000000", "1 0/0 2 0/9000000 - 0/5000000"];
         self.texts(&ARCHIVED, "pgbaton_archived-pgsql", Private, &extents);
         self.texts(&SLOT_COPIES, "pgbaton_slots-pgsql", Private, &["2"]);
         self.texts(&OLDEST, "pgbaton-pgsql-oldest", Private, &["5A/1F000000"]);

@@ -46,14 +46,17 @@ pub(crate) struct Extent {
     pub until: Position,
     /// The segments from here up to `from` may be missing.
     pub gap: Option<Lsn>,
+    /// The segment that begins here was refused as a duplicate, and may be in the archive only in part.
+    pub unverified: Option<Lsn>,
 }
 
 impl Extent {
     /// That of a primary which has inherited none. It has `reached` a segment, and these files are `waiting`.
     pub(crate) fn first(waiting: &[WalFile], reached: Position) -> Extent {
         let origin = Position { timeline: Timeline(1), end: Lsn(0) };
-        let until = Extent { from: origin, until: origin, gap: None }.advanced(waiting, reached).until;
-        Extent { from: until, until, gap: None }
+        let until =
+            Extent { from: origin, until: origin, gap: None, unverified: None }.advanced(waiting, reached).until;
+        Extent { from: until, until, gap: None, unverified: None }
     }
 
     /// Grown up to the oldest of the `waiting` files. One that it has passed already does not shrink it.
@@ -115,6 +118,7 @@ pub(crate) fn inherit(known: Extent, history: &History, size: u64, is_here: impl
         extent.until.end = extent.until.end.min(Lsn(fork.begin.segment_at(size) * size));
         extent.from.end = extent.from.end.min(extent.until.end);
         extent = extent.with_gap_from(Lsn(0));
+        extent.unverified = extent.unverified.filter(|begin| begin.0 + size <= fork.begin.0);
     }
     let earlier = later.filter(|stretch| stretch.timeline < own.timeline);
     let mut to_archive: Vec<_> = earlier.map(|stretch| WalFile::History(stretch.timeline)).collect();
@@ -131,12 +135,13 @@ pub(crate) fn inherit(known: Extent, history: &History, size: u64, is_here: impl
     Inheritance { extent, to_archive }
 }
 
-/// `<timeline> <lsn> <timeline> <lsn> <lsn of the gap, or ->`. Further words are ignored.
+/// `<timeline> <lsn> <timeline> <lsn> <lsn of the gap, or -> [<lsn of the unverified segment>]`. Further words are ignored.
 impl fmt::Display for Extent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extent { from, until, gap } = self;
+        let Extent { from, until, gap, unverified } = self;
         let gap = gap.map_or("-".to_owned(), |gap| gap.to_string());
-        write!(f, "{} {} {} {} {gap}", from.timeline, from.end, until.timeline, until.end)
+        write!(f, "{} {} {} {} {gap}", from.timeline, from.end, until.timeline, until.end)?;
+        unverified.map_or(Ok(()), |begin| write!(f, " {begin}"))
     }
 }
 
@@ -151,7 +156,8 @@ impl FromStr for Extent {
             Ok(Position { timeline: timeline.parse().map_err(drop)?, end: end.parse().map_err(drop)? })
         };
         let gap = if gap == "-" { None } else { Some(gap.parse().map_err(drop)?) };
-        Ok(Extent { from: position(first, from)?, until: position(last, until)?, gap })
+        let unverified = text.split_whitespace().nth(5).and_then(|word| word.parse().ok());
+        Ok(Extent { from: position(first, from)?, until: position(last, until)?, gap, unverified })
     }
 }
 
@@ -170,7 +176,7 @@ mod tests {
     }
 
     fn up_to(until: Position) -> Extent {
-        Extent { from: at(1, 2), until, gap: None }
+        Extent { from: at(1, 2), until, gap: None, unverified: None }
     }
 
     fn history() -> History {
@@ -208,5 +214,14 @@ mod tests {
         assert_eq!(up_to(at(3, 6)).advanced(&[], at(4, 10)), up_to(at(4, 10)));
         let first = Extent::first(&waiting, at(4, 10));
         assert_eq!((first.from, first.until), (at(3, 3), at(3, 3)));
+    }
+
+    #[test]
+    fn an_unverified_segment_is_inherited_unless_it_lies_beyond_the_fork() {
+        for (number, stays) in [(8, true), (9, false)] {
+            let known = Extent { unverified: Some(at(3, number).end), ..up_to(at(3, 12)) };
+            let published = known.to_string().parse().unwrap();
+            assert_eq!(inherit(published, &history(), SIZE, |_| true).extent.unverified.is_some(), stays, "{number}");
+        }
     }
 }

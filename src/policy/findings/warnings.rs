@@ -64,8 +64,8 @@ pub(super) fn archive_gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
             sheet.warn(cause).see("man pgbaton-backups");
         } else if let Warning::ArchivedUnverified(name) = warning {
             let cause = format!(
-                "a former primary may have archived only a part of {name}, and then no restore would get past it; set \
-                 a restore_command by which {node} can check that, or take a new base backup on the primary"
+                "a former primary may have archived only a part of {name}, and then no restore would get past it; take \
+                 a new base backup on the primary, or have restore_command deliver that file on {node} within 2 s"
             );
             sheet.warn(cause).see("man pgbaton-backups");
         } else if let Warning::ArchivedInPart(name) = warning {

@@ -12,7 +12,6 @@ use crate::types::{Failure, Timeline};
 pub(super) fn look_after(round: &mut Round<'_>, waiting: &[Waiting], own: Timeline) -> Result<(), Failure> {
     let earlier: Vec<_> = waiting.iter().map(|it| it.file).filter(|file| file.timeline() < own).collect();
     round.notes.incomplete.take_if(|name| !earlier.iter().any(|file| round.wal.name(*file) == *name));
-    verify(round)?;
     if earlier.is_empty() {
         return round.wal.forget_refusals(round.deadline).map_err(Failure::of);
     }
@@ -45,22 +44,6 @@ pub(super) fn look_after(round: &mut Round<'_>, waiting: &[Waiting], own: Timeli
     // Otherwise `pg_stat_archiver` shows a failure last, for hours on a quiet database.
     if leaves_nothing && last.is_some_and(|it| it.outcome != Outcome::Archived) {
         archiver::complete_segment(round.session, round.deadline).map_err(Failure::of)?;
-    }
-    Ok(())
-}
-
-/// The file is no longer suspect once the archive delivers it, or a base backup begins after it.
-fn verify(round: &mut Round<'_>) -> Result<(), Failure> {
-    let Some(file) = round.notes.unverified else { return Ok(()) };
-    let backup = round.wal.start_of_last_backup(round.deadline).map_err(Failure::of)?;
-    if backup.zip(file.begin()).is_some_and(|(start, begin)| start.0 >= begin.0 + round.wal.segment()) {
-        round.notes.unverified = None;
-    } else if ms_since_boot() >= round.notes.unverified_look_up_ms {
-        round.notes.unverified_look_up_ms = ms_since_boot() + 6 * PAUSE_MS;
-        let deadline = round.deadline.at_most(round.deadline.remaining() / 3);
-        if archive::look_up(round.cx.instance(), &round.wal.name(file), round.wal.segment(), deadline) == Found::Whole {
-            round.notes.unverified = None;
-        }
     }
     Ok(())
 }

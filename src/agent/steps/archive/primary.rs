@@ -11,7 +11,7 @@ use crate::instance::server::archiver;
 use crate::instance::wal::archive_status::Wal;
 use crate::instance::wal::{archive, timelines, unarchived};
 use crate::policy::archive::duplicates::{Found, Mark};
-use crate::policy::archive::extent::{Extent, Inheritance, inherit, segments};
+use crate::policy::archive::extent::{Extent, Inheritance, WalFile, inherit, segments};
 use crate::policy::warnings::ArchiveGap;
 use crate::sys::{Running, ms_since_boot};
 use crate::types::{Failure, History, Lsn, Position, Timeline};
@@ -41,6 +41,7 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
     let reached = Position { timeline, end: Lsn(end.segment_at(round.wal.segment()) * round.wal.segment()) };
     let extent = known.map_or_else(|| Extent::first(&files, reached), |known| known.advanced(&files, reached));
     let extent = narrow_gap(round, extent, &history)?;
+    let extent = verify(round, extent, &history)?;
     if stored != Some(extent) {
         round.wal.store_extent(Some(extent), round.deadline).map_err(Failure::of)?;
     }
@@ -92,6 +93,27 @@ fn narrow_gap(round: &mut Round<'_>, mut extent: Extent, history: &History) -> R
         round.notes.gap_look_up_ms = 0;
     }
     Ok(extent)
+}
+
+/// A segment that was skipped is no longer suspect once the archive delivers it, or a base backup begins after it.
+fn verify(round: &mut Round<'_>, extent: Extent, history: &History) -> Result<Extent, Failure> {
+    let newest = extent.unverified.max(round.notes.unverified.and_then(WalFile::begin));
+    let Some(begin) = newest else { return Ok(extent) };
+    let size = round.wal.segment();
+    let end = Lsn(begin.0 + size);
+    let mut file = segments(history, begin, end, size).next();
+    if round.wal.start_of_last_backup(round.deadline).map_err(Failure::of)? >= Some(end) {
+        file = None;
+    } else if ms_since_boot() >= round.notes.unverified_look_up_ms {
+        round.notes.unverified_look_up_ms = ms_since_boot() + 6 * PAUSE_MS;
+        let deadline = round.deadline.at_most(round.deadline.remaining() * 2 / 3);
+        let found = file.map(|file| archive::look_up(round.cx.instance(), &round.wal.name(file), size, deadline));
+        if found == Some(Found::Whole) {
+            file = None;
+        }
+    }
+    round.notes.unverified = file;
+    Ok(Extent { unverified: file.and_then(WalFile::begin), ..extent })
 }
 
 fn note_gap(round: &mut Round<'_>, extent: Extent, history: &History) {
