@@ -117,11 +117,10 @@ pub(crate) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 pub(crate) fn fsync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let Some(nodes) = facts.nodes_with("fsync", "off", sheet) {
-        sheet
-            .error(format!(
-                "fsync is off on {nodes}: fencing cuts the power, which may corrupt the data there and lose commits"
-            ))
-            .cure(facts.set("fsync", "on"));
+        sheet.error(format!(
+            "fsync is off on {nodes}: fencing cuts the power, which may corrupt the data there and lose commits; remove \
+             that setting from the node's own files, and reload"
+        ));
     }
     Ok(())
 }
