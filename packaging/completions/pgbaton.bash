@@ -278,7 +278,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__create)
-            opts="-y -r -h --fence --sbd --watchdog --watchdog-timeout --qdevice --sync --other-site --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --fence --sbd --watchdog --watchdog-timeout --qdevice --sync --other-site --empty-unlogged --cluster --tool --link --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -318,6 +318,10 @@ _pgbaton() {
                     ;;
                 --tool)
                     COMPREPLY=($(compgen -W "pcs crmsh" -- "${cur}"))
+                    return 0
+                    ;;
+                --link)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --pgdata)
@@ -808,7 +812,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__add)
-            opts="-y -r -h --fence --tool --zone --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --fence --tool --link --zone --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -820,6 +824,10 @@ _pgbaton() {
                     ;;
                 --tool)
                     COMPREPLY=($(compgen -W "pcs crmsh" -- "${cur}"))
+                    return 0
+                    ;;
+                --link)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --zone)
