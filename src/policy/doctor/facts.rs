@@ -211,3 +211,12 @@ pub(crate) fn silent(node: &NodeName, silence: &Silence) -> String {
 pub fn major(version: &str) -> u32 {
     version.split(|c: char| !c.is_ascii_digit()).next().and_then(|it| it.parse().ok()).unwrap_or(0)
 }
+
+/// What the manager that ran this node's server before may have left behind.
+#[derive(Debug, Default)]
+pub(crate) struct Leftovers {
+    /// The contents of `postgresql.conf`.
+    pub(crate) configuration: Vec<u8>,
+    /// The units of vip-manager or keepalived that run or are enabled, each with the addresses that it names.
+    pub(crate) address_managers: Vec<(String, Vec<core::net::IpAddr>)>,
+}

@@ -1,20 +1,9 @@
 //! What the manager that ran this node's server before has left behind.
 
-use core::net::IpAddr;
-
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet};
 use crate::policy::setup::configuration::{INCLUDE_SHARED, is_patronis, reads_shared_settings_last};
 use crate::types::{as_user, for_shell};
-
-/// What is known of that.
-#[derive(Debug, Default)]
-pub(crate) struct Leftovers {
-    /// The contents of `postgresql.conf`.
-    pub(crate) configuration: Vec<u8>,
-    /// The units of vip-manager or keepalived that run or are enabled, each with the addresses that it names.
-    pub(crate) address_managers: Vec<(String, Vec<IpAddr>)>,
-}
 
 pub(crate) fn patronis_file(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let text = &facts.former_manager.as_ref()?.configuration;

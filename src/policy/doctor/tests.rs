@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::facts::{Address, Configuration, Corosync, Device, Local, Run, Systemd, Unlogged};
-use super::former_manager::Leftovers;
+use super::facts::{Address, Configuration, Corosync, Device, Leftovers, Local, Run, Systemd, Unlogged};
 use crate::policy::address::{Kind, Limit, Part};
 use crate::policy::findings::facts::{Admission, Facts};
 use crate::policy::findings::row::{Applies, Check};
