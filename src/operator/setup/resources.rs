@@ -25,6 +25,7 @@ pub(super) const RECOVERY: [(&str, &str); 3] =
 const INSTANCE_RECOVERY: [(&str, &str); 3] = [("resource-stickiness", "2000"), RECOVERY[1], RECOVERY[2]];
 
 pub(super) const PROPERTIES: [(&str, &str); 2] = [("stonith-enabled", "true"), ("start-failure-is-fatal", "false")];
+pub(super) const FENCE_REACTION: (&str, &str) = ("fence-reaction", "panic");
 
 /// How clients find the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,7 +119,8 @@ pub(super) fn reset_when_fenced(runner: &Runner, cib: &Cib) -> Result<(), Error>
     if ["fence-reaction", "fencing-reaction"].iter().any(|name| cib.property(name).is_some()) {
         return Ok(());
     }
-    set_property(runner, cib, "fence-reaction", "panic")
+    let (name, value) = FENCE_REACTION;
+    set_property(runner, cib, name, value)
 }
 
 /// With the ids that pcs would give.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use super::fencing::add_device;
-use super::resources::{self, Addition, Layout, PROPERTIES};
+use super::resources::{self, Addition, FENCE_REACTION, Layout, PROPERTIES};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::admission::{OWN_NETWORKS, Request, admit};
 use crate::policy::setup::configuration::{Encryption, conninfo, setting_line, unmet};
@@ -28,7 +28,7 @@ fn rules() -> String {
 }
 
 fn properties() -> String {
-    PROPERTIES.iter().map(|(name, value)| format!("{name}={value}\n")).collect()
+    PROPERTIES.iter().chain([&FENCE_REACTION]).map(|(name, value)| format!("{name}={value}\n")).collect()
 }
 
 fn device() -> String {
