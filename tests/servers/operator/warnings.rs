@@ -160,7 +160,8 @@ const SMALL_WAL: &str = "min_wal_size = 32MB\nmax_wal_size = 32MB\nwal_keep_size
 #[test]
 fn a_failing_archive_is_told_before_the_volume_is_full() {
     let node = node();
-    let _volume = SmallVolume::under_the_wal_of(&node, "192m");
+    // Twelve segments, and a page for the agent's `pgbaton-archived`.
+    let _volume = SmallVolume::under_the_wal_of(&node, "196612k");
     let archiving = |command: &str| format!("{SMALL_WAL}\narchive_mode = on\narchive_command = '{command}'");
     start(&node, &archiving("no-such-archiver %p"));
     write_segments(&node, 1);
