@@ -72,7 +72,13 @@ pub(crate) fn hits_the_fence_agents_node(lab: &Lab) -> Verdict {
     swap_two_plugs(lab, |[.., second]| second, &["Pacemaker reports the fencing as failed"])
 }
 
+/// With `panic`, a node that hears of its fencing resets itself, and the lab does not boot it after that.
+fn let_the_spared_node_run(lab: &Lab) -> Verdict {
+    lab.set_property("fence-reaction", "stop")
+}
+
 fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String, also_says: &[&str]) -> Verdict {
+    let_the_spared_node_run(lab)?;
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     let (cast, client) = (lab.cast()?, busy_client(lab)?);
     let device = format!("fence_{}", cast[1]);
@@ -98,6 +104,7 @@ fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String, also_s
 
 /// First it fails, which takes an earlier drill off the record. Then it reports success and does nothing.
 pub(crate) fn with_a_dead_device(lab: &Lab) -> Verdict {
+    let_the_spared_node_run(lab)?;
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     let ([primary, node, _], client) = (lab.cast()?, busy_client(lab)?);
     passes(lab, &primary, &node, "")?;
