@@ -230,7 +230,6 @@ impl Server {
         self.paths.config.with_file_name("conf.d")
     }
 
-    /// As the system user. A missing file is empty.
     /// Changes a file, unless it is as wanted. `shown` are the new lines.
     pub(super) fn edit(
         &self,
@@ -277,7 +276,7 @@ impl Server {
     }
 }
 
-/// One of its files, as its owner sees it.
+/// One of its files, read as the system user. A missing file is empty.
 pub(super) fn read(server: &Server, path: &Path) -> Result<Vec<u8>, Error> {
     installation::read(&server.instance, path).map_err(refused)
 }
