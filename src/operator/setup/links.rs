@@ -37,7 +37,8 @@ impl Links {
 
     /// Every node has as many links as the others, each with an address of its own.
     pub(super) fn check(&self, new: &[NodeName]) -> Result<(), Error> {
-        let (given, present) = (self.patterns.len(), corosync::further_links(&machine::corosync_conf()));
+        let file = machine::corosync_conf();
+        let (given, present) = (self.patterns.len(), corosync::further_links(&file));
         if !new.is_empty() && !machine::members().is_empty() && given != present {
             return Err(refused(format!(
                 "Corosync has {} links, and the new node would have {}; give --link for each but the first",
@@ -45,7 +46,6 @@ impl Links {
                 given + 1
             )));
         }
-        let file = machine::corosync_conf();
         let mut taken: Vec<_> =
             corosync::addresses_without(&file, new).iter().filter_map(|host| resolve(host)).collect();
         for host in new.iter().flat_map(|node| [vec![node.to_string()], self.of(node)].concat()).filter(|_| given > 0) {
