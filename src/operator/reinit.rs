@@ -17,10 +17,12 @@ use crate::cluster::{reports, retry, state};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::condition::BEING_CLONED;
 use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::overview::facts::Overview;
 use crate::policy::overview::own_commits::OwnCommits;
 use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::policy::overview::reinit::{Permit, is_steady, judge_with};
 use crate::policy::rejoin::discard::Disposal;
+use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{NodeName, NodeOrder, NodeTask, Reply};
 
@@ -130,19 +132,25 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
     let disposal = if arguments.discard { Disposal::Discard } else { Disposal::KeepAside };
     let permit = judge_with(&overview, &context.findings(&overview), &target, disposal).map_err(refused)?;
-    let loss = arguments.discard.then(|| OwnCommits::of(&overview, &target, &present_reason(&context, &target)));
+    let own_commits = || OwnCommits::of(&overview, &target, reported_wal(&context, &overview, &target));
+    let loss = arguments.discard.then(own_commits);
     if permit.needs_release && from.as_ref().is_some_and(|from| *from != permit.primary) {
         return Err(Exit::Refused.because("commits are synchronous, so only the primary is copied; leave out --from"));
     }
     Ok(Plan { context, target, from, permit, loss })
 }
 
-/// Empty if the node has published none for its state.
-fn present_reason(context: &Context, member: &Member) -> String {
+/// Reads the reason that the node has published for its present state, or those of its failures if it is down.
+fn reported_wal(context: &Context, overview: &Overview, member: &Member) -> ReportedWal {
+    if member.role.is_none() {
+        let failures = overview.status.failures.iter().filter(|it| overview.definition.concerns(&it.resource));
+        let reasons: Vec<_> = failures.filter(|it| it.node == member.name.as_str()).map(|it| &*it.reason).collect();
+        return ReportedWal::parse(&reasons.join("\n"));
+    }
     let mut reasons = reports::read_reasons(&context.cluster, context.options.deadline(5)).unwrap_or_default();
     match reasons.remove(&member.name) {
-        Some((state, reason)) if member.state.as_ref() == Some(&state) => reason,
-        Some(_) | None => String::new(),
+        Some((state, reason)) if member.state.as_ref() == Some(&state) => ReportedWal::parse(&reason),
+        Some(_) | None => ReportedWal::Unreported,
     }
 }
 

@@ -25,8 +25,7 @@ use crate::instance::files::io::{beside, remove_file, sync_directory, sync_paren
 use crate::instance::files::layout::{VERSION, identity};
 use crate::instance::files::volume::{RESERVE, free_space};
 use crate::instance::wal::unarchived;
-use crate::policy::rejoin::discard::{HAS_NO_OWN_COMMITS, Remains, Removal, removal};
-use crate::policy::rejoin::standing::HAS_DIVERGED;
+use crate::policy::rejoin::discard::{Remains, Removal, removal};
 use crate::sys::{has_mount_point, now};
 use crate::types::{Moment, size};
 
@@ -70,14 +69,7 @@ pub(super) fn with_advice(why: String, data: &Path, marker: &Marker) -> String {
     if marker.kept.is_none() || refuse_what_cannot_go(data, &marker.outside).is_err() {
         return why;
     }
-    let advice = format!("{why}; or give up the old data with 'pgbaton reinit {} --discard'", marker.node);
-    if marker.spare {
-        format!("{advice}, since {HAS_NO_OWN_COMMITS}")
-    } else if marker.why.contains(HAS_DIVERGED) {
-        format!("{advice}, although {HAS_DIVERGED}")
-    } else {
-        advice
-    }
+    format!("{why}; or {}", marker.reported_wal().advice_to_discard(&marker.node))
 }
 
 fn foreign_entry(data: &Path, outside: &Places) -> Option<PathBuf> {

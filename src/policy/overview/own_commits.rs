@@ -3,15 +3,14 @@
 //! | the instance | such commits |
 //! |---|---|
 //! | streams, is too far behind, or is empty | none: all its WAL is the primary's |
-//! | has diverged, by its state or by the reason of its failed start | any in its WAL beyond the fork |
-//! | cannot be cloned | as its reason says |
+//! | has diverged, by its state or by the report of its failed start | any in its WAL beyond the fork |
+//! | cannot be cloned | as its node reports |
 //! | any other | not known |
 
 use super::facts::Overview;
 use super::pacemaker::Member;
 use crate::policy::instance_state::Activity;
-use crate::policy::rejoin::discard::HAS_NO_OWN_COMMITS;
-use crate::policy::rejoin::standing::HAS_DIVERGED;
+use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::types::{Lsn, NodeName};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,34 +22,34 @@ pub(crate) enum OwnCommits {
 }
 
 impl OwnCommits {
-    /// `reason` is what the node has published for its present state.
-    pub(crate) fn of(overview: &Overview, member: &Member, reason: &str) -> OwnCommits {
+    /// `reported` is what the node says in its present state, or with a failure if its instance is down.
+    pub(crate) fn of(overview: &Overview, member: &Member, reported: ReportedWal) -> OwnCommits {
         if overview.streams(member) {
             return OwnCommits::None;
         }
-        // The state of an instance that is down is from before that.
-        if member.role.is_some() {
-            return match member.instance_state() {
-                Some(state) if *state.activity() == Activity::CloningFails => OwnCommits::by_reason(reason),
-                Some(state) => OwnCommits::by_state(state.activity()),
-                None => OwnCommits::Unknown,
-            };
+        if member.role.is_none() {
+            return OwnCommits::while_down(reported);
         }
-        let mut failures = overview.status.failures.iter().filter(|it| overview.definition.concerns(&it.resource));
-        if failures.any(|it| it.node == member.name.as_str() && it.reason.contains(HAS_DIVERGED)) {
-            OwnCommits::BeyondFork(None)
-        } else {
-            OwnCommits::Unknown
+        match member.instance_state() {
+            Some(state) if *state.activity() == Activity::CloningFails => OwnCommits::by_report(reported),
+            Some(state) => OwnCommits::by_state(state.activity()),
+            None => OwnCommits::Unknown,
         }
     }
 
-    fn by_reason(reason: &str) -> OwnCommits {
-        if reason.contains(HAS_DIVERGED) {
-            OwnCommits::BeyondFork(None)
-        } else if reason.contains(HAS_NO_OWN_COMMITS) {
-            OwnCommits::None
-        } else {
-            OwnCommits::Unknown
+    /// Its state is from before it went down, and so may be a failure: neither can show that nothing is lost.
+    fn while_down(reported: ReportedWal) -> OwnCommits {
+        match reported {
+            ReportedWal::Diverged => OwnCommits::BeyondFork(None),
+            ReportedWal::AllOnPrimary | ReportedWal::Unreported => OwnCommits::Unknown,
+        }
+    }
+
+    fn by_report(reported: ReportedWal) -> OwnCommits {
+        match reported {
+            ReportedWal::Diverged => OwnCommits::BeyondFork(None),
+            ReportedWal::AllOnPrimary => OwnCommits::None,
+            ReportedWal::Unreported => OwnCommits::Unknown,
         }
     }
 
@@ -86,11 +85,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clone_that_fails_is_harmless_only_if_its_reason_says_so() {
-        let advice = "no space; or give up the old data";
-        assert_eq!(OwnCommits::by_reason(advice), OwnCommits::Unknown);
-        assert_eq!(OwnCommits::by_reason(&format!("{advice}, since {HAS_NO_OWN_COMMITS}")), OwnCommits::None);
-        assert_eq!(OwnCommits::by_reason(&format!("{advice}, although {HAS_DIVERGED}")), OwnCommits::BeyondFork(None));
+    fn a_clone_that_fails_is_harmless_only_if_its_running_agent_reports_that() {
+        for (reported, running, down) in [
+            (ReportedWal::Unreported, OwnCommits::Unknown, OwnCommits::Unknown),
+            (ReportedWal::AllOnPrimary, OwnCommits::None, OwnCommits::Unknown),
+            (ReportedWal::Diverged, OwnCommits::BeyondFork(None), OwnCommits::BeyondFork(None)),
+        ] {
+            assert_eq!((OwnCommits::by_report(reported), OwnCommits::while_down(reported)), (running, down));
+        }
     }
 
     #[test]

@@ -14,9 +14,6 @@
 
 use super::plan::{CloneStep, Cloning, OldDirectory, Purpose, Work};
 
-/// How a clone that fails, and advises `--discard`, tells the command that nothing would be lost.
-pub(crate) const HAS_NO_OWN_COMMITS: &str = "it has no commit of its own";
-
 /// What becomes of the old data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disposal {

@@ -10,6 +10,7 @@ pub mod placing;
 pub(crate) mod plan;
 pub(crate) mod refusal;
 pub mod repair;
+pub(crate) mod reported_wal;
 pub mod requested;
 pub(crate) mod rewind_failure;
 pub(crate) mod shown;

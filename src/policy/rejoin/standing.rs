@@ -42,8 +42,8 @@ use std::fmt;
 use super::refusal::StartRefusal::AnotherCluster;
 use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 
-/// Other nodes look for these words in the reason of a failed start.
-pub(crate) const HAS_DIVERGED: &str = "it has diverged";
+/// Other nodes look for these words in the reason of a failed start; see [`super::reported_wal`].
+pub(super) const HAS_DIVERGED: &str = "it has diverged";
 
 /// The WAL of the local instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
