@@ -29,6 +29,7 @@ pub use super::table::Promotions;
 use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
 use super::{Cluster, ClusterError, address, attributes, bounded, complete};
 use crate::policy::overview::definition::Definition;
+use crate::policy::site::readiness::TicketRequest;
 use crate::policy::succession::Causes;
 use crate::sys::{Deadline, Program};
 use crate::types::{Intent, NodeName, Promotion, Record, Succession, Timeline, Versioned, is_true};
@@ -269,6 +270,11 @@ pub fn set_intent(
 /// When the attribute daemon does not answer.
 pub fn intents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Intent>, ClusterError> {
     Ok(attributes::values(cluster, &INTENT, deadline)?.into_iter().map(|(_, intent)| intent).collect())
+}
+
+/// Those of the intents that ask for this site's ticket.
+pub(crate) fn ticket_requests(cluster: &Cluster, deadline: Deadline) -> Result<Vec<TicketRequest>, ClusterError> {
+    Ok(intents(cluster, deadline)?.into_iter().filter_map(TicketRequest::parse).collect())
 }
 
 impl Codec for Intent {

@@ -89,8 +89,8 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 
 /// Whether a command that has been killed since, or runs on another node, has just granted the ticket.
 fn is_under_way(Sites { context, overview, .. }: &Sites) -> Result<bool, Error> {
-    let intents = promotion_history::intents(&context.cluster, context.options.deadline(5))?;
-    Ok(activation_under_way(overview, &intents).is_some())
+    let requests = promotion_history::ticket_requests(&context.cluster, context.options.deadline(5))?;
+    Ok(activation_under_way(overview, &requests).is_some())
 }
 
 fn go_on(sites: &Sites, arguments: &Arguments) -> Result<(), Error> {
@@ -249,7 +249,7 @@ fn grant(
     let context = &sites.context;
     let set_intent =
         |intent| promotion_history::set_intent(&context.cluster, node, intent, context.options.deadline(5));
-    let why = arguments.reason.iter().fold(occasion.reason().to_owned(), |why, reason| format!("{why}: {reason}"));
+    let why = occasion.reason_with(arguments.reason.as_deref());
     let intent = Intent { leaving, until: (now() + arguments.wait).into(), who: context.who(), why: Some(why) };
     set_intent(Some(&intent))?;
     let had_ticket = sites.ticket.is_granted && occasion != Occasion::Above;

@@ -32,7 +32,7 @@ pub(super) fn run(options: &Options) -> Outcome {
             let heard = site::read_heard(&context.cluster, options.deadline(5))?;
             // SELinux lets booth's handler write no file in memory, from which crm_mon would read the CIB.
             let overview = overview::from_pacemaker(&context.snapshot, &context.definition, options.deadline(5))?;
-            judge(&overview, &heard, &promotion_history::intents(&context.cluster, options.deadline(5))?)
+            judge(&overview, &heard, &promotion_history::ticket_requests(&context.cluster, options.deadline(5))?)
         }
     };
     let (Ok(reason) | Err(reason)) = &verdict;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::adoption::Known;
 use super::facts::{Heard, NEAR, is_near};
 use crate::policy::overview::facts::Overview;
-use crate::types::{Intent, NodeName, Role, size, span};
+use crate::types::{Intent, Moment, NodeName, Role, Timeline, size, span};
 
 /// It has to exceed booth's `expire` and `acquire-after` together.
 const WRITING: Duration = Duration::from_secs(600);
@@ -43,13 +43,16 @@ impl Occasion {
         }
     }
 
-    /// Reads the reason in an intent; `None` for that of a switchover.
-    fn of_reason(why: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|occasion| why.starts_with(occasion.reason()))
+    /// The reason for its intent, with the administrator's own after a colon.
+    pub(crate) fn reason_with(self, given: Option<&str>) -> String {
+        match given {
+            Some(given) => format!("{}: {given}", self.reason()),
+            None => self.reason().to_owned(),
+        }
     }
 
-    /// How the reason in its intent begins. Other nodes read that, so it never changes.
-    pub(crate) fn reason(self) -> &'static str {
+    /// Other nodes read these words, so they never change.
+    fn reason(self) -> &'static str {
         match self {
             Self::Planned => "planned swap",
             Self::Lost => "other site lost",
@@ -59,18 +62,36 @@ impl Occasion {
     }
 }
 
+/// An administrator has asked for the ticket, with `pgbaton site activate`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TicketRequest {
+    /// The site's timeline at that time. A promotion ends the request.
+    leaving: Timeline,
+    until: Moment,
+    who: String,
+}
+
+impl TicketRequest {
+    /// Reads an intent, as all releases write it; `None` for that of a switchover or an upgrade.
+    pub(crate) fn parse(Intent { leaving, until, who, why }: Intent) -> Option<Self> {
+        let why = why?;
+        let reason = why.split_once(':').map_or(&*why, |(reason, _)| reason);
+        Occasion::ALL.iter().any(|occasion| occasion.reason() == reason).then_some(Self { leaving, until, who })
+    }
+}
+
 /// Why the site is ready, or why not.
 pub(crate) fn judge(
     overview: &Overview,
     heard: &BTreeMap<NodeName, Heard>,
-    intents: &[Intent],
+    requests: &[TicketRequest],
 ) -> Result<String, String> {
     let known = Known::of(&overview.durable);
     if !overview.status.has_quorum || overview.status.is_unmanaged {
         return Err("this site is paused, unmanaged or without quorum, so it would promote nobody".to_owned());
     }
-    if let Some(intent) = activation_under_way(overview, intents) {
-        return Ok(format!("{} is activating this site", intent.who));
+    if let Some(request) = activation_under_way(overview, requests) {
+        return Ok(format!("{} is activating this site", request.who));
     }
     let runs = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(|it| it.holds_its_port());
     for (node, heard) in heard.iter().filter(|(node, _)| runs(node) && !overview.durable.lacks.contains_key(*node)) {
@@ -92,18 +113,20 @@ pub(crate) fn judge(
     ))
 }
 
-/// The intent of an administrator's activation that has led to no promotion yet.
-pub(crate) fn activation_under_way<'a>(overview: &Overview, intents: &'a [Intent]) -> Option<&'a Intent> {
+/// The request that has neither lapsed nor led to a promotion yet.
+pub(crate) fn activation_under_way<'a>(
+    overview: &Overview,
+    requests: &'a [TicketRequest],
+) -> Option<&'a TicketRequest> {
     let timeline = Known::of(&overview.durable).timeline();
-    let mut current = intents.iter().filter(|it| Some(it.leaving) == timeline && overview.at <= it.until);
-    current.find(|intent| intent.why.as_deref().and_then(Occasion::of_reason).is_some())
+    requests.iter().find(|it| Some(it.leaving) == timeline && overview.at <= it.until)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::policy::overview::sample::{changed, node};
-    use crate::types::{Lsn, Moment, Position, Record, SystemId, Timeline};
+    use crate::types::{Lsn, Position, Record, SystemId};
 
     fn site(last_primary: &str) -> Overview {
         let (mut overview, history) = (changed(&[]), "1@0/0 8@0/100".parse().unwrap());
@@ -132,11 +155,16 @@ mod tests {
 
     #[test]
     fn the_intent_of_a_switchover_is_no_activation() {
-        for (why, until, is_ready) in
-            [("planned swap", 1000, true), ("planned swap", 999, false), ("restart", 1000, false)]
-        {
+        for (why, until, is_ready) in [
+            ("planned swap", 1000, true),
+            ("planned swap", 999, false),
+            ("restart", 1000, false),
+            ("other site lost: fire", 1000, true),
+            ("planned swap of disks", 1000, false),
+        ] {
             let intent = Intent { leaving: Timeline(8), until: Moment(until), who: "a".into(), why: Some(why.into()) };
-            assert_eq!(judge(&site("srv1"), &BTreeMap::new(), &[intent]).is_ok(), is_ready, "{why} {until}");
+            let requests = Vec::from_iter(TicketRequest::parse(intent));
+            assert_eq!(judge(&site("srv1"), &BTreeMap::new(), &requests).is_ok(), is_ready, "{why} {until}");
         }
     }
 }
