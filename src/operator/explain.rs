@@ -15,6 +15,7 @@ use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::Scores;
 use crate::policy::election::words::{advise, explain_verdict};
 use crate::policy::findings::facts::Facts;
+use crate::policy::overview::commits;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
@@ -251,8 +252,10 @@ impl Account<'_> {
         let zones = zones::in_use(&self.context.snapshot.cib, &self.overview.definition.parameters());
         let is_near = |node: &&NodeName| zones.as_ref().is_some_and(|zones| !zones.are_apart(primary, node));
         let near = self.overview.status.members.iter().map(|member| &member.name).filter(is_near);
-        let text = outlook::commits(self.overview, primary, &near.chain(&self.lost).cloned().collect::<Vec<_>>())?;
-        let is_for_zones = outlook::commits(self.overview, primary, &self.lost)? != text;
+        let uncounted: Vec<_> = near.chain(&self.lost).cloned().collect();
+        let text = outlook::commits(self.overview, primary, &uncounted)?;
+        let without = |nodes| commits::without(self.overview, primary, nodes);
+        let is_for_zones = !without(&uncounted).is_like(without(&self.lost));
         Some(if is_for_zones { format!("{text} (counting other zones only)") } else { text })
     }
 

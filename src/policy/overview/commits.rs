@@ -9,6 +9,8 @@
 //! A primary that hands over counts as a standby. A name in that setting that is no node's is taken to confirm, since
 //! nothing is known about it.
 
+use std::mem::discriminant;
+
 use super::facts::Overview;
 use super::pacemaker::Member;
 use crate::policy::sync::zones::Zones;
@@ -25,6 +27,13 @@ pub(crate) enum Commits {
         needed: usize,
     },
     Wait(Wait),
+}
+
+impl Commits {
+    /// Whether both are the same to a client, whatever the numbers of standbys.
+    pub(crate) fn is_like(self, other: Commits) -> bool {
+        discriminant(&self) == discriminant(&other)
+    }
 }
 
 /// Why commits would wait.
