@@ -9,6 +9,7 @@ pub mod promote;
 pub mod raised;
 pub mod start;
 pub mod stop;
+pub(crate) mod without_primary;
 
 // The paths of earlier releases.
 #[doc(hidden)]

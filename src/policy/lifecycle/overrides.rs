@@ -236,6 +236,21 @@ pub fn may_give_up_archive(settings: &Settings) -> bool {
     restores && !ends
 }
 
+/// Like [`archive`], but one that may not be given up is quiet. The facts cost time, and are read only if needed.
+pub(crate) fn archive_to_act_on(
+    idle: Duration,
+    running: impl FnOnce() -> Option<Duration>,
+    commands: impl FnOnce() -> Settings,
+) -> Archive {
+    if idle < STALLED {
+        return Archive::Quiet;
+    }
+    match archive(running(), idle) {
+        Archive::Hangs if !may_give_up_archive(&commands()) => Archive::Quiet,
+        found => found,
+    }
+}
+
 /// The abandoned timeline of a standby at `own` that has the histories of these `younger` timelines and must follow
 /// `primary`.
 #[must_use]
@@ -415,6 +430,19 @@ mod tests {
         ] {
             let checkpoint = Position { timeline: Timeline(2), end: Lsn(0x100) };
             assert_eq!(hides_checkpoint(checkpoint, &history.parse().unwrap()), expected, "{history}");
+        }
+    }
+
+    #[test]
+    fn only_a_command_that_must_be_restore_command_counts_as_hanging() {
+        let set = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), "fetch".to_owned())).collect();
+        for (idle, running, commands, expected) in [
+            (STALLED, SLOW, &COMMANDS[..1], Archive::Hangs),
+            (STALLED, SLOW, &COMMANDS[..], Archive::Quiet),
+            (STALLED, SLOW / 2, &COMMANDS[..], Archive::Fetches),
+            (STALLED / 2, SLOW, &COMMANDS[..1], Archive::Quiet),
+        ] {
+            assert_eq!(archive_to_act_on(idle, || Some(running), || set(commands)), expected, "{idle:?} {commands:?}");
         }
     }
 }

@@ -310,11 +310,9 @@ fn unblock_until_promoted(
         recovery::terminate_blocking_clients(cx, session, watch.idle_for(), &mut looked_for_clients);
 
         // A `restore_command` that times out is run again for each file, so it can use up the time without hanging.
-        if holds_up_promotion(requested_at.elapsed(), time, || progress::fetches_for(cx.instance())) {
-            let gives_up_archive = overrides::gives_up_archive(cx);
-            if gives_up_archive {
-                return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs));
-            }
+        let is_held_up = holds_up_promotion(requested_at.elapsed(), time, || progress::fetches_for(cx.instance()));
+        if is_held_up && overrides::may_leave_archive(cx) {
+            return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs));
         }
         match overrides::archive_state(cx, watch.idle_for()) {
             Archive::Hangs => return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs)),

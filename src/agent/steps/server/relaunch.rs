@@ -139,6 +139,11 @@ pub(crate) fn note_relaunch(cx: &Context, launching: &Launching) {
 
 /// Stops a server whose archive hangs, to be restarted without the archive.
 pub(crate) fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+    let s = progress::fetches_for(cx.instance()).unwrap_or_default().as_secs();
+    log::warn!(
+        "restore_command has not returned for {s} s and blocks the server; restarting the server without its \
+         archive; when the archive works again, restart the resource on this node"
+    );
     launching.without_archive = true;
     stop_for_relaunch(cx, launching)
 }
