@@ -7,6 +7,7 @@
 //! | the node | keeps |
 //! |---|---|
 //! | uses slots, or has a `wal_keep_size` of the administrator's | nothing on the agent's account |
+//! | is to use slots that are not made yet, or another node needs WAL from before them | what it would without slots |
 //! | any other | the usual size: `max_wal_size`, at least 1 GB |
 //! | is a primary, and another node lacks an eighth of that | eight times the usual size, until all have caught up |
 //! | is a standby, and the archive lacks half of that | the same, until it lacks less than a quarter |
@@ -17,6 +18,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+
+use super::plan::{BOUNDED_FROM, is_used};
+use crate::types::UseSlots;
 
 const LEAST_USUAL: u64 = 1 << 30;
 const FACTOR: u64 = 8;
@@ -36,6 +40,35 @@ impl Limits {
     pub(crate) fn usual(self) -> u64 {
         self.max_wal_size.max(LEAST_USUAL)
     }
+}
+
+/// Where an administrator may have set `wal_keep_size`.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct OwnValue<'a> {
+    /// `postgresql.auto.conf` has a line that is not the agent's.
+    pub(crate) is_in_auto_conf: bool,
+    /// Another configuration file sets it.
+    pub(crate) is_configured: bool,
+    /// The value in the parameter `settings`.
+    pub(crate) shared: Option<&'a str>,
+}
+
+/// Who chooses the size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Chooser {
+    Agent,
+    Administrator,
+}
+
+/// Applies the first row of the table. A shared value other than zero shows in the files, once it is installed.
+pub(crate) fn chooser(own: &OwnValue<'_>) -> Chooser {
+    let is_off = own.shared.is_some_and(|value| value.trim_end_matches(char::is_alphabetic).trim() == "0");
+    if own.is_in_auto_conf || own.is_configured || is_off { Chooser::Administrator } else { Chooser::Agent }
+}
+
+/// Whether the agent's slots, if they exist, replace the `present` size. They hold no WAL from before their creation.
+pub(crate) fn yields_to_slots(wish: UseSlots, limits: Limits, need: Need, present: u64) -> bool {
+    is_used(wish, BOUNDED_FROM, limits.bound.is_some()) && (need == Need::Met || present == 0)
 }
 
 /// What the other nodes need of this one.
@@ -140,6 +173,36 @@ mod tests {
         ] {
             let need = need_of_standby(DEFAULTS, present << 20, unarchived << 20, || streams);
             assert_eq!(size(DEFAULTS, need, present << 20, 1 << 40, || 0) >> 20, expected, "{present} {unarchived}");
+        }
+    }
+
+    #[test]
+    fn any_value_of_the_administrators_ends_the_agents() {
+        let none = OwnValue::default();
+        for (own, expected) in [
+            (none, Chooser::Agent),
+            (OwnValue { is_in_auto_conf: true, ..none }, Chooser::Administrator),
+            (OwnValue { is_configured: true, ..none }, Chooser::Administrator),
+            (OwnValue { shared: Some("0"), ..none }, Chooser::Administrator),
+            (OwnValue { shared: Some("0 MB"), ..none }, Chooser::Administrator),
+            (OwnValue { shared: Some("10GB"), ..none }, Chooser::Agent),
+        ] {
+            assert_eq!(chooser(&own), expected, "{own:?}");
+        }
+    }
+
+    #[test]
+    fn slots_take_over_once_nobody_needs_older_wal() {
+        let limits = |bound| Limits { max_wal_size: LEAST_USUAL, bound, segment: 16 << 20 };
+        for (wish, bound, need, present, expected) in [
+            (UseSlots::Auto, Some(1), Need::Met, 1, true),
+            (UseSlots::Auto, Some(1), Need::Behind(0), 1, false),
+            (UseSlots::Auto, Some(1), Need::Behind(1), 0, true),
+            (UseSlots::Auto, None, Need::Met, 1, false),
+            (UseSlots::Yes, None, Need::Met, 1, true),
+            (UseSlots::No, Some(1), Need::Met, 0, false),
+        ] {
+            assert_eq!(yields_to_slots(wish, limits(bound), need, present), expected, "{wish:?} {bound:?} {need:?}");
         }
     }
 }

@@ -7,12 +7,13 @@ use crate::instance::files::keep_size::{self, NAME};
 use crate::instance::files::volume;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots};
-use crate::policy::slots::keep_size::{Limits, Need, need, need_of_standby, size};
-use crate::policy::slots::plan::{BOUNDED_FROM, is_used};
+use crate::policy::slots::keep_size::{
+    Chooser, Limits, Need, OwnValue, chooser, need, need_of_standby, size, yields_to_slots,
+};
 use crate::policy::slots::view::own_slots;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
-use crate::types::{Failure, SharedSettings};
+use crate::types::{Failure, SharedSettings, UseSlots};
 
 /// Before a promotion or a demotion, whose checkpoints remove WAL. Usually a monitor has done it.
 pub(crate) fn ensure(cx: &Context, session: &Session) {
@@ -47,16 +48,18 @@ fn track_need(cx: &Context, limits: Limits, notes: &mut KeepSizeNotes, streams: 
     need
 }
 
-/// Slots replace the size only once they exist, and nobody needs WAL from before their creation.
-fn choose_size(cx: &Context, session: &Session, notes: &mut KeepSizeNotes, deadline: Deadline) -> Result<u64, Failure> {
+/// Notes what the other nodes need, and whether slots have taken over. Returns the size to keep.
+fn update_size(cx: &Context, session: &Session, notes: &mut KeepSizeNotes, deadline: Deadline) -> Result<u64, Failure> {
     let Some(limits) = notes.limits else { return Ok(0) };
     let facts = || slots::read(session, deadline).map_err(Failure::of);
     let need = track_need(cx, limits, notes, || facts().ok().flatten().is_some_and(|facts| facts.streaming));
-    let wants_slots = cx.request.parameters.slots().is_ok_and(|it| is_used(it, BOUNDED_FROM, limits.bound.is_some()));
-    let may_yield = wants_slots && (need == Need::Met || notes.size == 0);
-    if may_yield && facts()?.is_some_and(|facts| !own_slots(&facts.slots).is_empty()) {
-        notes.limits = None;
-        return Ok(0);
+    let wish = cx.request.parameters.slots().unwrap_or(UseSlots::No);
+    if yields_to_slots(wish, limits, need, notes.size) {
+        let has_slots = facts()?.is_some_and(|facts| !own_slots(&facts.slots).is_empty());
+        if has_slots {
+            notes.limits = None;
+            return Ok(0);
+        }
     }
     let free = volume::wal_volume(cx.instance()).map_err(Failure::of)?.free;
     Ok(size(limits, need, notes.size, free, || keep_size::in_wal(cx.instance(), limits.segment)))
@@ -70,7 +73,7 @@ fn adjust(
 ) -> Result<Option<Session>, Failure> {
     let instance = cx.instance();
     refresh(cx, session, notes, deadline)?;
-    let wanted = choose_size(cx, session, notes, deadline)?;
+    let wanted = update_size(cx, session, notes, deadline)?;
     if wanted == notes.size && !notes.is_reload_due {
         return Ok(None);
     }
@@ -97,13 +100,16 @@ fn refresh(cx: &Context, session: &Session, notes: &mut KeepSizeNotes, deadline:
         return Ok(());
     }
     let lines = keep_size::read(cx.instance(), deadline)?;
-    // Any other shared value shows in the files, once it is installed.
-    let is_zero = |value: &String| value.trim_end_matches(char::is_alphabetic).trim() == "0";
-    let is_off =
-        parameters.settings.parse::<SharedSettings>().is_ok_and(|it| it.values().get(NAME).is_some_and(is_zero));
-    notes.limits = match keep_size::limits(session, deadline)? {
-        Some(_) if lines.has_other || is_off || keep_size::is_configured(cx.instance(), deadline)? => None,
-        limits => limits,
+    let limits = keep_size::limits(session, deadline)?;
+    let shared = parameters.settings.parse::<SharedSettings>().ok().and_then(|it| it.values().get(NAME).cloned());
+    let mut own = OwnValue { is_in_auto_conf: lines.has_other, is_configured: false, shared: shared.as_deref() };
+    // Asking the other files takes a run of postgres.
+    if limits.is_some() && chooser(&own) == Chooser::Agent {
+        own.is_configured = keep_size::is_configured(cx.instance(), deadline)?;
+    }
+    notes.limits = match chooser(&own) {
+        Chooser::Agent => limits,
+        Chooser::Administrator => None,
     };
     (notes.size, notes.read_at) = (lines.size, now);
     Ok(())
