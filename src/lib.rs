@@ -12,6 +12,7 @@ pub mod ocf;
 pub mod operator;
 pub mod parameters;
 pub mod policy;
+mod secret_names;
 pub mod survey;
 pub mod sys;
 pub mod types;

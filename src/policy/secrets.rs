@@ -12,10 +12,8 @@
 //! Single words are hidden too: the secrets that are known, the rest of a URI, and MD5 digests, from which a password
 //! could be guessed. Unlike in the debug log, a mere mention hides nothing: `token timed out` is what a reader looks for.
 
-pub(crate) const HIDDEN: &str = "********";
-
-const NAMES: [&str; 10] =
-    ["pass", "pwd", "secret", "token", "_key", "-key", "apikey", "accesskey", "credential", "community"];
+pub(crate) use crate::secret_names::HIDDEN;
+use crate::secret_names::{COMMAND, WORDS};
 
 /// Endings of names that only look like those of secrets.
 const HARMLESS: [&str; 5] = ["file", "operation_key", "transition-key", "--no-password", "password_encryption"];
@@ -45,12 +43,12 @@ const PLAIN_ENDINGS: [&str; 10] = [
 /// Whether a parameter, option or variable of this name holds a secret.
 pub(crate) fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    NAMES.iter().any(|it| name.contains(it)) && !HARMLESS.iter().any(|it| name.ends_with(it))
+    WORDS.iter().any(|it| name.contains(it)) && !HARMLESS.iter().any(|it| name.ends_with(it))
 }
 
 /// Whether it holds a shell command.
 pub(crate) fn is_command(name: &str) -> bool {
-    name.to_ascii_lowercase().ends_with("command")
+    name.to_ascii_lowercase().ends_with(COMMAND)
 }
 
 /// The secrets that are known, as from the CIB and a password file.

@@ -20,11 +20,11 @@ use nix::unistd::{chdir, getpid, getsid, setsid};
 use super::clock::Deadline;
 use super::debug::{self, Timing};
 use super::identity::Owner;
-use super::redact::HIDDEN;
 use super::server_log;
 use super::signals::Interrupts;
 use super::terminal::{may_have_terminal, withhold_terminals};
 use super::threads::Background;
+use crate::secret_names::HIDDEN;
 
 /// A program to run, with its arguments.
 #[derive(Clone, Debug)]

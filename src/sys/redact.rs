@@ -5,16 +5,13 @@
 //!
 //! | after | hidden |
 //! |---|---|
-//! | a word that contains one of [`NAMES`], or one of [`SIGNS`] | the rest of the string, or outside of strings the rest of the line |
+//! | a word that contains one of [`WORDS`] or [`COMMAND`], or one of [`SIGNS`] | the rest of the string, or outside of strings the rest of the line |
 //! | such a word as a field, a key or an option | the string that follows |
 //!
 //! A string is what `{:?}` prints, so foreign text should be logged that way. Texts in which nothing marks a secret never
 //! get here: a program's environment, input and output, a shell's command, and the values that a query returns.
 
-pub(super) const HIDDEN: &str = "********";
-
-/// `command` stands for `archive_command`, `clone_command` and their like, which take credentials in any form.
-const NAMES: [&str; 7] = ["password", "passwd", "passphrase", "secret", "token", "_key", "command"];
+use crate::secret_names::{COMMAND, HIDDEN, WORDS};
 
 /// A URI may have a password before its host, and the CIB may have a value before its name.
 const SIGNS: [&str; 2] = ["://", "<nvpair"];
@@ -84,7 +81,11 @@ fn danger_in(piece: &str) -> Danger {
     let ends = |word: &'static &'static str| lower.match_indices(*word).map(|(at, word)| at + word.len());
     let mut begins: Vec<usize> = SIGNS.iter().flat_map(ends).collect();
     let mut ends_with_name = false;
-    for end in NAMES.iter().flat_map(ends) {
+    for end in WORDS.iter().chain([&COMMAND]).flat_map(ends) {
+        // The list has the longer words that matter. `passfile` and `has_passed` hold no secret.
+        if lower[..end].ends_with("pass") && lower[end..].starts_with(|next: char| next.is_ascii_alphabetic()) {
+            continue;
+        }
         // The plural, as in `radiussecrets`. More of the word may be the value, as in `-psecret4711`.
         let end = if piece[end..].starts_with('s') { end + 1 } else { end };
         let after = &piece[end..];
@@ -111,7 +112,7 @@ mod tests {
     use super::*;
 
     /// Each has `@@` where a secret stands.
-    const TEXTS: [&str; 15] = [
+    const TEXTS: [&str; 19] = [
         "host=srv1 password=@@ user=replicator",
         "host=srv1 sslpassword\t= '@@'",
         "scram_client_key=@@",
@@ -127,6 +128,10 @@ mod tests {
         "host all all all ldap ldapbindpasswd=\"@@\"",
         "host all all all radius radiussecrets=@@",
         "ssl_passphrase_command%20%3D%20@@",
+        "pgbackrest --repo1-cipher-pass=@@",
+        "Pwd=@@",
+        "fence_apc_snmp community=@@",
+        "fence_ibm_vpc apikey=@@",
     ];
 
     #[derive(Debug)]
@@ -174,6 +179,7 @@ mod tests {
         for line in [
             r#"query "select setting from pg_settings where name in ('restore_command', 'archive_command')": 2 rows"#,
             r#"psql: "FATAL: password authentication failed for user \"replicator\"""#,
+            r#"Facts { has_passed: Some(3), conninfo: "host=srv1 passfile=/a" }"#,
             r#"pg_basebackup "--no-password" "--no-slot""#,
             r#"Facts { has_password: false, command: None, why: NoPassword, node: "srv1" }"#,
         ] {

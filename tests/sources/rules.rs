@@ -10,11 +10,12 @@ use syn::{Expr, ImplItem, Item, Type};
 use crate::tree::{Name, Source, Tree};
 
 /// Each room, and the rooms that it may import.
-const ROOMS: [(&str, &[&str]); 11] = [
+const ROOMS: [(&str, &[&str]); 12] = [
+    ("secret_names", &[]),
     ("types", &[]),
-    ("sys", &[]),
+    ("sys", &["secret_names"]),
     ("parameters", &["types"]),
-    ("policy", &["types", "parameters"]),
+    ("policy", &["types", "parameters", "secret_names"]),
     ("ocf", &["types", "parameters"]),
     ("instance", &["types", "sys", "parameters", "policy"]),
     ("cluster", &["types", "sys", "parameters", "policy"]),
@@ -27,7 +28,7 @@ const ROOMS: [(&str, &[&str]); 11] = [
 /// The adapters for released items. Every room may pass them on under their old paths, and none may use them.
 const COMPAT: &str = "compat";
 
-const PURE_ROOMS: [&str; 3] = ["policy", "types", "parameters"];
+const PURE_ROOMS: [&str; 4] = ["policy", "types", "parameters", "secret_names"];
 
 /// What reads a clock, or does I/O. A `Duration` is a value.
 const EFFECTS: &str = "std::process std::fs std::env std::net std::thread std::io std::os std::time::Instant \

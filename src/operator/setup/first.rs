@@ -16,6 +16,7 @@ use crate::instance::prepared::{filled_tls_directory, tls_directory};
 use crate::operator::error::{Error, refused};
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::Pairs;
+use crate::policy::secrets::is_command;
 use crate::policy::setup::admission::{Admission, Request, admit, own_beginnings};
 use crate::policy::setup::configuration::{
     Encryption, TLS_FILES, conninfo, last_includes, reads_shared_settings_last, setting_line, unmet, without_lines,
@@ -268,8 +269,7 @@ pub(super) fn add_settings(runner: &Runner, server: &Server, settings: &[(&str, 
     let replaced: Vec<_> = settings.iter().map(|(name, _)| format!("{name} ")).collect();
     let append = |before: &[u8]| [&without_lines(before, &replaced), lines.as_bytes()].concat();
     // A command for the archive may hold a password.
-    let show =
-        |(name, value): &(&str, String)| setting_line(name, if name.ends_with("_command") { "..." } else { value });
+    let show = |(name, value): &(&str, String)| setting_line(name, if is_command(name) { "..." } else { value });
     let shown: String = settings.iter().map(show).collect();
     server.edit(runner, &server.conf_d().join("pgbaton.conf"), &shown, append)
 }
