@@ -13,7 +13,7 @@ use crate::sys::Pace;
 /// How long a terminated sender may take to exit.
 const EXITING: Duration = Duration::from_millis(500);
 
-/// For a standby. A demoted primary still has the virtual address for a moment, and the standbys connect to it. Their
+/// For a standby. If a demoted primary had to run before its virtual address had left, standbys connected to it. Their
 /// senders have nothing left to send, and each keeps a core busy once the timeline has ended (seen with 15).
 pub(crate) fn end_all_dead(cx: &Context, session: &Session) {
     end_dead_among(cx, session, |_| true);
