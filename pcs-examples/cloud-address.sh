@@ -32,21 +32,28 @@ if [ "$(crm_resource --resource pgsql --get-parameter follow 2>/dev/null)" != pr
 fi
 
 # Pacemaker stops a deleted resource wherever its probe has failed, and fences the node if that fails too. So it is told
-# to leave such resources alone until it has forgotten the probes.
+# to leave such resources alone until it has forgotten the probes. An interrupted run may have had another agent.
 take_out() {
-    local orphans=(crm_attribute --type crm_config --name stop-orphan-resources) before
+    local orphans=(crm_attribute --type crm_config --name stop-orphan-resources) before id remembered
     before=$("${orphans[@]}" --query --quiet 2>/dev/null || true)
     "${orphans[@]}" --update false
     cibadmin --delete-all --force --xpath "//group[@id='pgsql-address']"
     for _ in $(seq 30); do
-        if ! cibadmin --query --xpath "//lrm_resource[@id='$cloud']" >/dev/null 2>&1; then
+        remembered=
+        for id in pgsql-{awsvip,aws-vpc-move-ip,gcp-vpc-move-vip,azure-lb}; do
+            if cibadmin --query --xpath "//lrm_resource[@id='$id']" >/dev/null 2>&1 &&
+                ! cibadmin --query --xpath "//primitive[@id='$id']" >/dev/null 2>&1; then
+                remembered=$id
+                crm_resource --refresh --resource "$id" >/dev/null 2>&1 || true
+            fi
+        done
+        if [ -z "$remembered" ]; then
             if [ -n "$before" ]; then "${orphans[@]}" --update "$before"; else "${orphans[@]}" --delete >/dev/null; fi
             return
         fi
-        crm_resource --refresh --resource "$cloud" >/dev/null 2>&1 || true
         sleep 2
     done
-    echo "Pacemaker still remembers $cloud; leave stop-orphan-resources=false until crm_mon no longer lists it" >&2
+    echo "Pacemaker still remembers $remembered; leave stop-orphan-resources=false until crm_mon no longer lists it" >&2
     exit 1
 }
 

@@ -23,7 +23,7 @@ const PAGE: &str = include_str!("../../../../docs/cloud.md");
 const AGENTS: [&str; 4] = ["awsvip", "aws-vpc-move-ip", "gcp-vpc-move-vip", "azure-lb"];
 /// While it exists, no start of a stand-in ends.
 const BUSY: &str = "/run/cloud-is-busy";
-/// While it exists, every action of a stand-in fails.
+/// Every action fails of the stand-in that it names.
 const REFUSES: &str = "/run/cloud-refuses";
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -39,7 +39,10 @@ pub(super) fn cloud_address(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
 
     without_credentials(lab, directory, alias)?;
-    for example in [route, alias, probe] {
+    interrupted_and_repeated_with_another_agent(lab, directory, alias, route)?;
+    says(lab, "srv1", removal, 0, &[])?;
+    lab.wait_until_idle()?;
+    for example in [alias, probe] {
         add_address(lab, directory, example)?;
         says(lab, "srv1", removal, 0, &[])?;
         lab.wait_until_idle()?;
@@ -68,6 +71,11 @@ fn install_stand_ins(lab: &Lab) -> Verdict {
     Ok(())
 }
 
+fn take_googles_credentials(lab: &Lab, nodes: &[String]) -> Verdict {
+    let line = format!("echo gcp-vpc-move-vip >{REFUSES}");
+    nodes.iter().try_for_each(|node| lab.run(node, &["sh", "-c", &line]).map(drop))
+}
+
 /// The agent fails its probe, and would fail a stop: first on all nodes, then on one.
 fn without_credentials(lab: &Lab, directory: &str, example: &str) -> Verdict {
     let boots = lab.boots();
@@ -75,7 +83,7 @@ fn without_credentials(lab: &Lab, directory: &str, example: &str) -> Verdict {
     // Pacemaker takes it to be running after that.
     lab.expect_failures_of("pgsql-gcp-vpc-move-vip", "monitor");
     for nodes in [lab.nodes(), vec!["srv3".to_owned()]] {
-        nodes.iter().try_for_each(|node| lab.run(node, &["touch", REFUSES]).map(drop))?;
+        take_googles_credentials(lab, &nodes)?;
         says(lab, "srv1", &format!("set -e\n{directory}\n{example}"), 1, &["was taken out again"])?;
         lab.wait_until_idle()?;
         lab.assert_nobody_fenced(&boots)?;
@@ -84,6 +92,20 @@ fn without_credentials(lab: &Lab, directory: &str, example: &str) -> Verdict {
         nodes.iter().try_for_each(|node| lab.run(node, &["rm", REFUSES]).map(drop))?;
     }
     Ok(())
+}
+
+/// The script is killed between the failed probes and their removal.
+fn interrupted_and_repeated_with_another_agent(lab: &Lab, directory: &str, failing: &str, other: &str) -> Verdict {
+    let boots = lab.boots();
+    take_googles_credentials(lab, &lab.nodes())?;
+    let kills_its_script = "crm_node() { kill -KILL $$; }; export -f crm_node";
+    let typed = format!("{kills_its_script}\n{directory}\n{failing}\ntest $? = 137");
+    lab.run("srv1", &["bash", "-c", &typed])?;
+
+    add_address(lab, directory, other)?;
+
+    lab.assert_nobody_fenced(&boots)?;
+    lab.nodes().iter().try_for_each(|node| lab.run(node, &["rm", REFUSES]).map(drop))
 }
 
 /// `doctor` is content with the example, misses each order once for the whole group, and has cures for both.
