@@ -412,6 +412,16 @@ released! {
     survey::records { Records }
 }
 
+// The items of 0.3.0 that no list above has.
+released! {
+    agent { Outcome }
+    operator { upgrade_worker whole_command_line }
+    parameters { Endpoint }
+    policy::slots::primary_slot { needs_the_primarys_word }
+    sys { start_command_log }
+    types { Priorities }
+}
+
 // From an earlier release. Only the paths hold: some of these items have had other fields or signatures since.
 released! {
     action { Outcome rejoin run }
