@@ -86,14 +86,9 @@ parameters! {
         reloadable: true,
         short: "Role for the agent's SQL",
         long: "The role for the agent's SQL, by default the name of the system user. A password is read from the \
-            system user's `~/.pgpass`. Over a Unix socket it is sent only to a server that runs as that user. \
-            Membership in `pg_monitor` is enough for the basic functions. Without it the primary cannot see the \
-            positions of its standbys, logs this, and leaves the scores of connected standbys unchanged. It also does \
-            not reinstate a standby that was away, which then cannot be promoted until the role has `pg_monitor`. As a \
-            superuser, or with `pg_checkpoint` from PostgreSQL 15 on, the agent shortens a switchover by requesting a \
-            checkpoint first. With `EXECUTE` on `pg_wal_replay_resume()` a paused standby can fetch WAL from a node \
-            that is ahead. Replication slots need a superuser, and `follow=promoted` needs the privileges that are \
-            listed under `follow`.",
+            system user's `~/.pgpass`. Over a Unix socket it is sent only to a server that runs as that user. Without \
+            `pg_monitor` the primary neither ranks its standbys nor reinstates one that was away. See \
+            pgbaton-setup(7) for the other privileges.",
     }
 
     pub pgdatabase: String {
@@ -132,11 +127,9 @@ parameters! {
         default: Value("60"),
         reloadable: true,
         short: "Seconds to wait for a standby whose position is unknown",
-        long: "The number of seconds that a promotion waits for a standby that is present but cannot report its \
-            position, because it does not answer or its WAL is unreadable. The election then proceeds without that \
-            standby, and the log names it and what it may hold. If the standby is known to have more WAL, it is not \
-            skipped, and an administrator must decide. The time accumulates across attempts. A standby that is still \
-            replaying WAL does report its position. See pgbaton-election(7).",
+        long: "The number of seconds, over all attempts, that a promotion waits for a standby that is present but \
+            cannot report its position. The election then proceeds without that standby, unless it is known to have \
+            more WAL. See pgbaton-election(7).",
         content: Content::Integer,
     }
 
@@ -158,12 +151,9 @@ parameters! {
         reloadable: true,
         short: "Repair of an instance that cannot follow: `none`, `rewind` or `clone`",
         long: "What the agent does with an instance that cannot follow the primary. With `none` it refuses the \
-            instance and reports the reason and the remedy. With `rewind` it runs `pg_rewind` on an instance that has \
-            WAL outside the primary's history, after keeping that WAL aside next to the data directory. With `clone` \
-            it also runs `pg_basebackup` for an instance that cannot be rewound, is too far behind or is empty. The \
-            old directory is renamed first, and so are `pg_wal` and tablespaces that are links to directories \
-            elsewhere. A node with an empty directory waits until there is a primary. Connections use \
-            `primary_conninfo`. See pgbaton-rejoin(7) for the privileges that its role needs.",
+            instance. With `rewind` it runs `pg_rewind` on one that has diverged, after keeping its WAL aside. With \
+            `clone` it also runs `pg_basebackup` for one that cannot be rewound, is too far behind or is empty. See \
+            pgbaton-rejoin(7).",
     }
 
     pub(crate) clone_command: String {
@@ -202,9 +192,7 @@ parameters! {
         default: Value("3"),
         reloadable: true,
         short: "Number of kept-aside directories to retain",
-        long: "The number of kept-aside directories to retain next to the data directory. When there are more, the \
-            agent removes directories that it created: first those without a commit that the primary lacks, then the \
-            oldest. WAL and tablespaces elsewhere that were moved aside with a directory are removed with it. See \
+        long: "The number of directories to retain of those that rewinds and clones have kept aside. See \
             pgbaton-rejoin(7).",
         content: Content::Integer,
     }
@@ -215,13 +203,9 @@ parameters! {
         default: Value("auto"),
         reloadable: true,
         short: "Maintain replication slots: `auto`, `yes` or `no`",
-        long: "Whether the agent maintains, on every node, a physical replication slot for every other node. A node \
-            that was away then finds the WAL it needs, even after a promotion. A slot's name is `pgbaton_` followed by \
-            the node's name. With `auto` slots are used where `max_slot_wal_keep_size` (PostgreSQL 13 and newer) \
-            limits what they retain. With `yes` they are always used; without that limit a slot is given up before the \
-            WAL volume is full. With `no` they are not used, and the agent removes its own. The role `pguser` must be \
-            a superuser: it creates the slots and sets `primary_slot_name` where that is empty. See \
-            pgbaton-slots(7).",
+        long: "Whether the agent maintains, on every node, a physical replication slot for every other node. With \
+            `auto` it does where `max_slot_wal_keep_size` limits what they retain, and with `yes` always. With `no` \
+            it removes its own. The role `pguser` must be a superuser. See pgbaton-slots(7).",
     }
 
     failover_slots: String => bool {
@@ -242,14 +226,9 @@ parameters! {
         default: Value("report"),
         reloadable: true,
         short: "Degraded states in deep monitors: `report` or `hide`",
-        long: "Whether a monitor with `OCF_CHECK_LEVEL=10` returns 190 (degraded) or 191 (degraded, promoted), with \
-            the reason. A standby is degraded when it does not stream, is paused, has diverged, or is being rewound or \
-            cloned. A primary is degraded when it has fewer streaming standbys than there are other nodes with an \
-            instance, or commits are not as synchronous as `sync` asks. With `report` these codes are returned once two consecutive monitors have seen the condition. \
-            Pacemaker 2.1.0 and newer treats them as success and lists them under `Failed Resource Actions`; up to \
-            2.1.6 the agent clears them when the cause is gone. With `hide` only the node attribute `RESOURCE-state` shows the \
-            condition. The plain monitor never returns these codes: while one is listed, Pacemaker does not restart a \
-            monitor that was cancelled, for example by maintenance mode. See pgbaton-states(7).",
+        long: "With `report`, a monitor with `OCF_CHECK_LEVEL=10` returns 190 (degraded) or 191 (degraded, promoted), \
+            with the reason, once two monitors in a row have seen it. With `hide` only the node attribute \
+            `RESOURCE-state` shows the condition. The plain monitor never returns these codes. See pgbaton-states(7).",
     }
 
     follow: String => Follow {
@@ -259,13 +238,10 @@ parameters! {
         reloadable: true,
         short: "Upstream of the standbys: `conninfo` (as configured) or `promoted` (the promoted node)",
         long: "Which server the standbys follow. With `conninfo` they follow the host in `primary_conninfo`, for \
-            example a virtual IP address, and the agent leaves that setting alone. With `promoted` the agent sets that \
-            host to the promoted node after each promotion, by `ALTER SYSTEM` and a reload. It also removes `hostaddr` \
-            and surplus ports, and changes nothing else. The host is the node's name, or the value of its node \
-            attribute `pgbaton-RESOURCE-address`. This needs PostgreSQL 13 or newer and a role that may set \
-            `primary_conninfo`. That is a superuser or, from PostgreSQL 15 on, a role with `pg_monitor`, `ALTER \
-            SYSTEM` on that setting and `EXECUTE` on `pg_reload_conf()`. Keep passwords in a password file, because \
-            PostgreSQL logs the new value of a setting when it reloads. See pgbaton-setup(7).",
+            example a virtual IP address. With `promoted` the agent sets that host to the promoted node after each \
+            promotion, and removes `hostaddr` and surplus ports. The host is the node's name, or the value of its \
+            node attribute `pgbaton-RESOURCE-address`. Keep passwords in a password file, because PostgreSQL logs the \
+            new value. See pgbaton-setup(7).",
     }
 
     sync: String => SyncMode {
