@@ -1,7 +1,8 @@
 //! The table of attributes: every node attribute, cluster property and meta attribute that pgbaton keeps in Pacemaker.
 //!
 //! A row gives the type whose [`Codec`] reads and writes the text, the name, the place, and how a text in a
-//! [newer format](super::formats) is treated. `effect` is what the readers make of that.
+//! [newer format](super::formats) is treated. `effect` is what the readers make of that, if it
+//! is more than the loss of an ignored entry, or nothing.
 //!
 //! A new row needs a sample in `tests.rs`, and its lines in `docs/stored-state.md`; the tests say which. The name, the
 //! place and the text of a released row never change.
@@ -103,7 +104,6 @@ attributes! {
         name: Around("pgbaton_by_hand-", ""),
         place: Private,
         if_newer: Ignored,
-        effect: "That timeline is not adopted without `accept-loss`.",
     }
 
     /// The promotion history.
@@ -119,7 +119,6 @@ attributes! {
         name: Suffix("oldest"),
         place: Private,
         if_newer: IgnoredWithWarning,
-        effect: "No standby is cloned for being too far behind.",
     }
 
     /// What the archive has.
@@ -127,7 +126,6 @@ attributes! {
         name: Around("pgbaton_archived-", ""),
         place: Private,
         if_newer: IgnoredWithWarning,
-        effect: "Standbys retain no WAL for the archive, and a new primary archives only its own.",
     }
 
     /// How many failover slots a subscriber could use on this standby.
@@ -135,7 +133,6 @@ attributes! {
         name: Around("pgbaton_slots-", ""),
         place: Private,
         if_newer: IgnoredWithWarning,
-        effect: "The standby is not preferred for its logical slots.",
     }
 
     /// The WAL that each node needs.
@@ -143,7 +140,6 @@ attributes! {
         name: Suffix("hold"),
         place: Private,
         if_newer: IgnoredWithWarning,
-        effect: "The slots on standbys stay where they are.",
     }
 
     /// A node's versions, pending restarts and replies.
@@ -151,7 +147,6 @@ attributes! {
         name: Suffix("about"),
         place: Private,
         if_newer: IgnoredWithWarning,
-        effect: "Commands lack those facts.",
     }
 
     /// What may lead to an outage on a node. With the usual name it would replace the ballots of a resource
@@ -160,7 +155,6 @@ attributes! {
         name: Around("pgbaton_warnings-", ""),
         place: Private,
         if_newer: IgnoredWithWarning,
-        effect: "Commands lack those facts.",
     }
 
     /// The administrator's exclusion of a synchronous standby, or its priority.
@@ -168,7 +162,6 @@ attributes! {
         name: Suffix("sync"),
         place: Permanent,
         if_newer: IgnoredWithWarning,
-        effect: "The node is an ordinary synchronous standby.",
     }
 
     /// A command that is to run at the time in the name.
@@ -176,7 +169,6 @@ attributes! {
         name: SuffixAndTime("scheduled"),
         place: Property,
         if_newer: IgnoredWithWarning,
-        effect: "The command is neither shown nor run.",
     }
 
     /// What a command has paused in PgBouncer.
@@ -192,7 +184,6 @@ attributes! {
         name: Suffix("checkpoint"),
         place: PropertyInOwnSet,
         if_newer: Ignored,
-        effect: "It counts as missing.",
     }
 
     /// The `admin_epoch` of the last write of [`CLAIM`]. The time may follow, which no release reads.
@@ -200,7 +191,6 @@ attributes! {
         name: Suffix("sync-epoch"),
         place: Property,
         if_newer: Ignored,
-        effect: "It counts as missing.",
     }
 
     /// That epoch and a copy of [`CLAIM`], which a replaced configuration leaves alone.
@@ -208,7 +198,6 @@ attributes! {
         name: Suffix("sync-copy"),
         place: Status,
         if_newer: Ignored,
-        effect: "It counts as missing.",
     }
 
     /// A fail count under a name that no real failure has, by which Pacemaker is made to forget a probe.
@@ -216,7 +205,6 @@ attributes! {
         name: Around("fail-count-", "#pgbaton_0"),
         place: Transient,
         if_newer: Ignored,
-        effect: "It counts as missing.",
     }
 
     /// The promotion score: `pcmk_promotion_score_name` in Pacemaker's sources.
@@ -224,7 +212,6 @@ attributes! {
         name: Around("master-", ""),
         place: Transient,
         if_newer: Ignored,
-        effect: "It counts as missing.",
     }
 
     /// The node and the version of a major upgrade, and whether it is committed.
@@ -232,7 +219,6 @@ attributes! {
         name: Fixed(UPGRADE),
         place: UpgradeSet,
         if_newer: Ignored,
-        effect: "It counts as missing.",
     }
 
     /// Whether a refusal has counted the node's vote.
@@ -240,7 +226,6 @@ attributes! {
         name: Suffix("tally"),
         place: Private,
         if_newer: Ignored,
-        effect: "A refusal does not wait for the node's next vote.",
     }
 
     /// When the old primary was demoted.
@@ -248,7 +233,6 @@ attributes! {
         name: Suffix("handover"),
         place: Private,
         if_newer: Ignored,
-        effect: "The promotion history says less.",
     }
 
     /// Who has asked for a switchover, and why.
@@ -256,7 +240,6 @@ attributes! {
         name: Suffix("intent"),
         place: Private,
         if_newer: Ignored,
-        effect: "The promotion history says less.",
     }
 
     /// The node that is drained, who has asked for that, and why. It is the same for all resources.
@@ -272,7 +255,6 @@ attributes! {
         name: Fixed("pgbaton_turn"),
         place: Private,
         if_newer: Ignored,
-        effect: "That command keeps no other from running.",
     }
 
     /// The other site's last position, and the node's own.
@@ -280,7 +262,6 @@ attributes! {
         name: Suffix("heard"),
         place: Private,
         if_newer: Ignored,
-        effect: "The site is not activated by booth.",
     }
 
     /// How far the standbys are behind.
@@ -288,7 +269,6 @@ attributes! {
         name: Suffix("lag"),
         place: Private,
         if_newer: Ignored,
-        effect: "It is not shown.",
     }
 
     /// Why a node shows its state.
@@ -296,7 +276,6 @@ attributes! {
         name: Suffix("reason"),
         place: Private,
         if_newer: Ignored,
-        effect: "It is not shown.",
     }
 
     /// The directories that a node has kept aside.
@@ -304,7 +283,6 @@ attributes! {
         name: Suffix("kept"),
         place: Permanent,
         if_newer: Ignored,
-        effect: "It is not shown. Its node replaces it.",
     }
 
     /// The losses that administrators have accepted, and the findings that they have ignored.
@@ -312,7 +290,6 @@ attributes! {
         name: Around("pgbaton_overruled-", ""),
         place: Property,
         if_newer: Ignored,
-        effect: "It is not shown. The next entry replaces it.",
     }
 
     /// What a major upgrade changes, while the nodes are asked to check it or to prepare for it. It repeats `settings`,
@@ -346,7 +323,6 @@ attributes! {
         name: Around("pgbaton_upgraded-", ""),
         place: Property,
         if_newer: Ignored,
-        effect: "No rollback. A node that has missed one does not start.",
     }
 
     /// An order for an instance that cannot start.
@@ -354,7 +330,6 @@ attributes! {
         name: Suffix("request"),
         place: Private,
         if_newer: Ignored,
-        effect: "It is not obeyed.",
     }
 
     /// The clients that this node wakes when it gets a virtual address.
@@ -362,7 +337,6 @@ attributes! {
         name: Suffix("connections"),
         place: Private,
         if_newer: Ignored,
-        effect: "No client is woken.",
     }
 
     /// The heartbeat of a primary whose server refuses the agent's login.
@@ -370,7 +344,6 @@ attributes! {
         name: Suffix("blind"),
         place: Private,
         if_newer: Accepted,
-        effect: "None: the value is not interpreted.",
     }
 
     /// The heartbeat of a standby that has not streamed for long.
@@ -378,7 +351,6 @@ attributes! {
         name: Suffix("not-streaming"),
         place: Private,
         if_newer: Accepted,
-        effect: "None: the value is not interpreted.",
     }
 
     /// Present if the instance has run since its node joined.
@@ -386,7 +358,6 @@ attributes! {
         name: Suffix("here"),
         place: Private,
         if_newer: Accepted,
-        effect: "None: the value is not interpreted.",
     }
 
     /// A token that shows its writer that Corosync delivers messages.
@@ -394,7 +365,6 @@ attributes! {
         name: Suffix("ring"),
         place: Private,
         if_newer: Accepted,
-        effect: "None: the value is not interpreted.",
     }
 
     /// What the instance is doing.
@@ -402,7 +372,6 @@ attributes! {
         name: Around("", "-state"),
         place: Transient,
         if_newer: Accepted,
-        effect: "It is shown as it is.",
     }
 
     /// The administrator's address for a node.
@@ -410,7 +379,6 @@ attributes! {
         name: Suffix("address"),
         place: Permanent,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// The day of a node's last drill. With the usual hyphen it would be the ballot of a resource `drilled`.
@@ -418,7 +386,6 @@ attributes! {
         name: Fixed(DRILLED),
         place: Permanent,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// Pacemaker's switch that makes a pause.
@@ -426,7 +393,6 @@ attributes! {
         name: Fixed("maintenance"),
         place: PauseSet,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// Who has asked for a pause.
@@ -434,7 +400,6 @@ attributes! {
         name: Fixed("pgbaton-paused-by"),
         place: PauseSet,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// Pacemaker's switch that stops all instances for a restore.
@@ -442,7 +407,6 @@ attributes! {
         name: Fixed("target-role"),
         place: RestoreSet,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// The node on which a restore is under way.
@@ -450,7 +414,6 @@ attributes! {
         name: Fixed(RESTORED_ON),
         place: RestoreSet,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// The node whose restore has replaced the records.
@@ -458,7 +421,6 @@ attributes! {
         name: Fixed(ACCEPTED_ON),
         place: RestoreSet,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 
     /// Pacemaker's switch that stops all instances for a major upgrade.
@@ -466,7 +428,6 @@ attributes! {
         name: Fixed("target-role"),
         place: UpgradeSet,
         if_newer: Accepted,
-        effect: "None: the value has no format of pgbaton's.",
     }
 }
 

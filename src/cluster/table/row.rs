@@ -14,7 +14,7 @@ pub(crate) struct Row {
     pub(crate) name: Name,
     pub(crate) place: Place,
     pub(crate) if_newer: IfNewer,
-    /// What follows from a newer text, in the manual's words.
+    /// What follows from a newer text, in the manual's words. Empty if the manual's general rule covers it.
     #[cfg(test)]
     pub(crate) effect: &'static str,
 }
@@ -187,7 +187,7 @@ macro_rules! attributes {
             name: $name:expr,
             place: $place:ident,
             if_newer: $if_newer:ident,
-            effect: $effect:literal,
+            $(effect: $effect:literal,)?
         }
     )*) => {
         $(
@@ -198,7 +198,7 @@ macro_rules! attributes {
                     place: Place::$place,
                     if_newer: IfNewer::$if_newer,
                     #[cfg(test)]
-                    effect: $effect,
+                    effect: concat!($($effect)?),
                 },
                 value: std::marker::PhantomData,
             };

@@ -306,6 +306,8 @@ fn the_manual_says_what_the_table_says_of_newer_texts() {
         };
         format!("| {} | {treated} | {} |", rows.iter().map(name).collect::<Vec<_>>().join(", "), rows[0].effect)
     };
-    let lines: Vec<_> = TABLE.chunk_by(|a, b| (a.if_newer, a.effect) == (b.if_newer, b.effect)).map(line).collect();
+    assert!(TABLE.iter().all(|row| row.if_newer != IfNewer::Recognized || !row.effect.is_empty()));
+    let alike = TABLE.chunk_by(|a, b| (a.if_newer, a.effect) == (b.if_newer, b.effect));
+    let lines: Vec<_> = alike.filter(|rows| !rows[0].effect.is_empty()).map(line).collect();
     assert!(table_after("### Newer entries") == lines, "docs/stored-state.md must have:\n{}", lines.join("\n"));
 }
