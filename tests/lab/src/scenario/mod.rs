@@ -1,6 +1,7 @@
 //! The scenarios, a file for each subject, and their list.
 
 mod address_after_a_plan_given_up;
+mod address_is_changed;
 mod agent_killed;
 mod ansible;
 mod applications;
@@ -526,6 +527,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("sync_switchovers_round", sync::operating::switchovers::<3>),
     scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
     scenario("package_touches_no_server", versions::package::touches_no_server),
+    spoiling("address_is_changed", address_is_changed::address_is_changed, Version::AtLeast("13")),
     // Backups.
     spoiling("standby_from_a_backup", operator::backups::standby_from_a_backup, Version::AtLeast("13")),
     spoiling("restore_twice", operator::backups::restore_twice, Version::AtLeast("13")),
