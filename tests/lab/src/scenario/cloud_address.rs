@@ -5,10 +5,9 @@ use std::thread;
 use std::time::Duration;
 
 use super::Verdict;
-use super::layouts::without_vip;
+use super::layouts::{create_without_an_address, without_vip};
 use super::operator::pgbouncer::under_pgbench;
-use super::readme_from_bare_machines::type_in;
-use super::setup::{examples, install_packages, says};
+use super::setup::{examples, says};
 use crate::cluster::node_shell::replace_on;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -28,12 +27,10 @@ const REFUSES: &str = "/run/cloud-refuses";
 const LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn cloud_address(lab: &Lab) -> Verdict {
-    let [create] = examples(PAGE, "The cluster")?;
     let [directory, awsvip, route, alias, probe] = examples(PAGE, "The address")?;
     let [removal] = examples(PAGE, "Removing")?;
     install_stand_ins(lab)?;
-    install_packages(lab, "postgresql pacemaker pcs")?;
-    type_in(lab, create, "")?;
+    create_without_an_address(lab)?;
     lab.flush_disks();
     let lab = &without_vip(lab);
     lab.wait_for_full_strength()?;

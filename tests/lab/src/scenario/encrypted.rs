@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Verdict;
-use super::readme_from_bare_machines::{let_the_client_in, type_in};
+use super::readme_from_bare_machines::{last_steps, let_the_client_in, type_in};
 use super::setup::{assert_is_well, everywhere, examples, install_packages, says};
 use crate::error::unexpected;
 use crate::harness::Lab;
@@ -46,16 +46,18 @@ fn assert_is_encrypted(lab: &Lab) -> Verdict {
 
 /// A server that demands client certificates; then a switchover, a fetch, a rewind, a clone, and new secrets.
 pub(super) fn from_the_start(lab: &Lab) -> Verdict {
-    let ([create], [renew], [password]) =
+    let ([prepare], [renew], [password]) =
         (examples(PAGE, "A new cluster")?, examples(PAGE, "Renewing")?, examples(PAGE, "Changing")?);
     install_packages(lab, "postgresql pacemaker pcs")?;
     says(lab, "srv1", AUTHORITY, 0, &[])?;
     issue_certificates(lab)?;
     refuse_mistakes(lab)?;
-    let Some((first, rest)) = create.split_once("\n\n") else { return unexpected(create) };
+    let Some((first, rest)) = prepare.split_once("\n\n") else { return unexpected(prepare) };
     type_in(lab, first, "")?;
     says(lab, "srv2", "pgbaton node prepare --from srv1", 107, &["valid client certificate"])?;
     type_in(lab, rest, "")?;
+    let [_, create] = last_steps()?;
+    type_in(lab, &create, "")?;
     assert_is_well(lab)?;
     assert_is_encrypted(lab)?;
     let_the_client_in(lab)?;

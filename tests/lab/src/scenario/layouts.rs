@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Verdict;
 use super::encrypted;
 use super::operator::backups::example;
-use super::readme_from_bare_machines::{MAJOR, blocks, install, readme, type_in};
+use super::readme_from_bare_machines::{MAJOR, blocks, install, last_steps, readme, type_in};
 use super::setup::{CREATE, FENCE, assert_is_well, everywhere, examples, install_packages, only, says};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -103,10 +103,14 @@ fn assert_orders(lab: &Lab, count: u32) -> Verdict {
     lab.nodes().iter().try_for_each(|node| wait::until_true("all orders", LIMIT, || has_all(node)))
 }
 
-pub(super) fn without_an_address(lab: &Lab) -> Verdict {
-    let [steps] = examples(CREATE, "Without a virtual")?;
+pub(super) fn create_without_an_address(lab: &Lab) -> Verdict {
+    let ([prepare], [copy, create]) = (examples(CREATE, "Without a virtual")?, last_steps()?);
     install_packages(lab, "postgresql pacemaker pcs")?;
-    type_in(lab, steps, "")?;
+    [prepare, &copy, &create].iter().try_for_each(|step| type_in(lab, step, ""))
+}
+
+pub(super) fn without_an_address(lab: &Lab) -> Verdict {
+    create_without_an_address(lab)?;
     let lab = &without_vip(lab);
     assert_is_well(lab)?;
     says(lab, "srv2", "cibadmin -Q | grep IPaddr2", 1, &[])?;

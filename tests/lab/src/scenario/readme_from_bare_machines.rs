@@ -86,6 +86,16 @@ pub(super) fn blocks(readme: &str) -> Result<[&str; 2]> {
     blocks.try_into().map_err(|_| Error::Unexpected(format!("'{}' has {count} blocks, not 2", HEADING.trim())))
 }
 
+/// The README's last two steps, which other pages leave out: the copies, and `create`.
+pub(super) fn last_steps() -> Result<[String; 2]> {
+    let readme = readme()?;
+    let [setup, _] = blocks(&readme)?;
+    match setup.split("\n\n").collect::<Vec<_>>()[..] {
+        [_, _, copy, create] => Ok([copy.to_owned(), create.to_owned()]),
+        _ => unexpected(format!("four steps expected in\n{setup}")),
+    }
+}
+
 /// The paragraphs of a block, each with the nodes that its first line names: `# On srv2, srv3: ...`.
 fn steps(block: &str) -> Result<Vec<(Vec<&str>, &str)>> {
     let step = |commands| match str::strip_prefix(commands, "# On ").and_then(|rest| rest.split_once(':')) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Verdict;
-use super::readme_from_bare_machines::{PASSWORDS, install, let_the_client_in, set_up, type_in};
+use super::readme_from_bare_machines::{PASSWORDS, install, last_steps, let_the_client_in, set_up, type_in};
 use crate::cluster::build;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -174,8 +174,10 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
 
 /// A used server in PGDG's layout, on a cluster of two that has another resource. The third machine is new.
 pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
-    let [adoption] = examples(CREATE, "Adopting")?;
-    let Some((prepare, create)) = adoption.rsplit_once("\n\n") else { return unexpected(adoption) };
+    // The manual takes the README's steps, and answers their questions with --yes.
+    let [copy, create] = last_steps()?;
+    let prepare = &format!("# On srv1:\npgbaton node prepare --address 192.0.2.100 --yes\n\n{copy}");
+    let create = &format!("{} --yes", create.trim_end());
     install(lab)?;
     everywhere(lab, "dnf install -y postgresql$V-server pacemaker pcs fence-agents-all; systemctl enable --now pcsd")?;
     everywhere(&only(lab, &["srv1"]), USED_SERVER)?;
