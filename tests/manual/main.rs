@@ -32,7 +32,7 @@ fn manual() -> Vec<PathBuf> {
 /// The manual and the Markdown files around it.
 fn documents() -> Vec<PathBuf> {
     let others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
-    let of_tests = ["tests/README.md", "tests/lab/README.md", "tests/lab/results/README.md"];
+    let of_tests = ["tests/README.md", "tests/lab/README.md", "tests/lab/BENCHMARK.md", "tests/lab/results/README.md"];
     manual().into_iter().chain(others.map(path)).chain(of_tests.map(path)).collect()
 }
 
