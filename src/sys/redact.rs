@@ -82,8 +82,9 @@ fn danger_in(piece: &str) -> Danger {
     let mut begins: Vec<usize> = SIGNS.iter().flat_map(ends).collect();
     let mut ends_with_name = false;
     for end in WORDS.iter().chain([&COMMAND]).flat_map(ends) {
-        // The list has the longer words that matter. `passfile` and `has_passed` hold no secret.
-        if lower[..end].ends_with("pass") && lower[end..].starts_with(|next: char| next.is_ascii_alphabetic()) {
+        // The list has the longer words that matter. `passfile`, `has_passed` and `.pgpass` hold no secret.
+        let goes_on = lower[end..].starts_with(|next: char| next.is_ascii_alphabetic());
+        if (lower[..end].ends_with("pass") && goes_on) || lower[..end].ends_with(".pgpass") {
             continue;
         }
         // The plural, as in `radiussecrets`. More of the word may be the value, as in `-psecret4711`.
@@ -179,7 +180,7 @@ mod tests {
         for line in [
             r#"query "select setting from pg_settings where name in ('restore_command', 'archive_command')": 2 rows"#,
             r#"psql: "FATAL: password authentication failed for user \"replicator\"""#,
-            r#"Facts { has_passed: Some(3), conninfo: "host=srv1 passfile=/a" }"#,
+            r#"Facts { has_passed: Some(3), conninfo: "passfile=/a/.pgpass host=srv1" }"#,
             r#"pg_basebackup "--no-password" "--no-slot""#,
             r#"Facts { has_password: false, command: None, why: NoPassword, node: "srv1" }"#,
         ] {
