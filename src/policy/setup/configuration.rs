@@ -2,6 +2,7 @@
 
 use crate::policy::listening;
 use crate::policy::overview::definition::Pairs;
+use crate::policy::secrets::is_secret;
 use crate::types::{Conninfo, ConninfoError, NodeName, SlotName, quoted};
 
 /// A setting that the cluster depends on.
@@ -99,7 +100,16 @@ pub(crate) fn has_secrets(file: &[u8]) -> bool {
     const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
     let text = String::from_utf8_lossy(file).to_lowercase();
     let settings = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.starts_with("log_line_"));
-    settings.filter_map(|line| line.split_once('\'')).any(|(_, value)| SIGNS.iter().any(|sign| value.contains(sign)))
+    let is_suspect = |value: &str| SIGNS.iter().any(|sign| value.contains(sign)) || passes_secret(value);
+    settings.filter_map(|line| line.split_once('\'')).any(|(_, value)| is_suspect(value))
+}
+
+/// Whether a command has an option or a variable with the name of a secret. A path with such a word is none.
+fn passes_secret(command: &str) -> bool {
+    command.split_whitespace().any(|word| match word.split_once('=') {
+        Some((name, _)) => is_secret(name),
+        None => word.starts_with('-') && is_secret(word),
+    })
 }
 
 pub(crate) fn setting_line(name: &str, value: &str) -> String {
@@ -178,6 +188,9 @@ mod tests {
     #[test]
     fn secrets_are_looked_for_in_values() {
         assert!(has_secrets(b"port = 5432\narchive_command = 'AWS_SECRET_ACCESS_KEY=x wal-g wal-push %p'"));
+        assert!(has_secrets(b"archive_command = 'pgbackrest --repo1-cipher-pass=x archive-push %p'"));
+        assert!(has_secrets(b"archive_command = 'put --credentials x %p'"));
+        assert!(!has_secrets(b"ssl_key_file = '/etc/server-key.pem'\nprimary_conninfo = 'host=a passfile=/a/.pgpass'"));
         assert!(has_secrets(b"primary_conninfo = 'postgres://r:x@a'"));
         assert!(!has_secrets(
             b"#x = 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
