@@ -16,6 +16,7 @@ use crate::operator::{change, course};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::{is_established, is_spent};
 use crate::policy::overview::switchover::{awaited_of_standbys, lack, setback};
+use crate::policy::site::readiness::reason_of_switchover;
 use crate::policy::succession::prolonged;
 use crate::survey::{findings, overview};
 use crate::sys::{Deadline, Interrupts};
@@ -108,7 +109,7 @@ impl Run<'_> {
                 );
             }
         }
-        let (who, why) = (self.context.who(), reason.map(str::to_owned));
+        let (who, why) = (self.context.who(), reason.map(reason_of_switchover));
         let leaving = before.durable.record.as_ref().map(|record| record.history.last().timeline);
         self.leave_intent(leaving.map(|leaving| Intent { leaving, until: *until, who, why }).as_ref());
         self.tell(format!(

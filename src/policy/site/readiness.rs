@@ -80,6 +80,12 @@ impl TicketRequest {
     }
 }
 
+/// A switchover's reason for its intent. It is quoted if any release would take it for a [`TicketRequest`].
+pub(crate) fn reason_of_switchover(given: &str) -> String {
+    let resembles_request = Occasion::ALL.iter().any(|occasion| given.trim_start().starts_with(occasion.reason()));
+    if resembles_request { format!("'{given}'") } else { given.to_owned() }
+}
+
 /// Why the site is ready, or why not.
 pub(crate) fn judge(
     overview: &Overview,
@@ -165,6 +171,16 @@ mod tests {
             let intent = Intent { leaving: Timeline(8), until: Moment(until), who: "a".into(), why: Some(why.into()) };
             let requests = Vec::from_iter(TicketRequest::parse(intent));
             assert_eq!(judge(&site("srv1"), &BTreeMap::new(), &requests).is_ok(), is_ready, "{why} {until}");
+        }
+    }
+
+    #[test]
+    fn no_reason_makes_a_switchover_a_request_for_the_ticket() {
+        assert_eq!(reason_of_switchover("kernel update"), "kernel update");
+        for given in ["planned swap", "planned swap: disks", "site resumed"] {
+            let why = Some(reason_of_switchover(given));
+            let intent = Intent { leaving: Timeline(8), until: Moment(1000), who: "a".into(), why };
+            assert_eq!(TicketRequest::parse(intent), None, "{given}");
         }
     }
 }
