@@ -178,7 +178,7 @@ pub(crate) fn prepare_slowly_and_from_a_backup(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
     let origin =
         "select pg_read_file('backup_label.old'), current_setting('work_mem'), 'rows: ' || count(*) from later";
-    assert_says(&lab.sql("srv2", origin)?, &["pg_basebackup", "7MB", "rows: 1"])?;
+    assert_says(&lab.sql("srv2", origin)?, &["LABEL: pgbaton copy", "7MB", "rows: 1"])?;
     assert_says(&lab.sql("srv3", origin)?, &["pgBackRest", "7MB", "rows: 1"])?;
     lab.assert_no_failures()
 }
