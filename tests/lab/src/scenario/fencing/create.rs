@@ -7,7 +7,7 @@ use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
 use crate::node::sbd::SHARED_DISKS;
 use crate::scenario::Verdict;
-use crate::scenario::readme_from_bare_machines::{blocks, install, let_the_client_in, readme, type_in};
+use crate::scenario::readme_from_bare_machines::{MAJOR, blocks, install, let_the_client_in, readme, type_in};
 use crate::scenario::setup::{
     FENCE, FIVE, SSH, assert_is_well, everywhere, examples, install_packages, kill_at, only, says,
 };
@@ -34,7 +34,7 @@ fn begin_to_serve(lab: &Lab) -> Verdict {
 /// Four commands; then a fourth node comes, is drilled, and goes.
 pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
     let ([create], three) = (examples(PAGE, "Watchdogs alone")?, &only(four, &FIVE[..3]));
-    let readme = readme()?;
+    let readme = readme()?.replace(MAJOR, &four.plan.postgresql.major.to_string());
     let [setup, _] = blocks(&readme)?;
     let (preparation, _) = setup.rsplit_once("\n\n").unwrap_or_default();
     install(three)?;
