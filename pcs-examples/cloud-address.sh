@@ -62,6 +62,13 @@ if cibadmin --query --xpath "//group[@id='pgsql-address']/meta_attributes/nvpair
     ! cibadmin --query --xpath "//rsc_colocation[@rsc='pgsql-address']" >/dev/null 2>&1; then
     take_out
 fi
+if cibadmin --query --xpath "//group[@id='pgsql-address']" >/dev/null 2>&1; then
+    echo "the group pgsql-address exists already; to replace it, first run: pcs resource delete pgsql-address" >&2
+    exit 1
+fi
+if [ "$(crm_attribute --type crm_config --name stop-orphan-resources --query --quiet 2>/dev/null)" = false ]; then
+    echo "stop-orphan-resources is false, as an interrupted run may leave it; unless you want that, delete the property" >&2
+fi
 
 cib=$(mktemp)
 trap 'rm -f "$cib" "$cib.before"' EXIT

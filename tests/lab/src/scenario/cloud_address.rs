@@ -45,6 +45,7 @@ pub(super) fn cloud_address(lab: &Lab) -> Verdict {
         lab.wait_until_idle()?;
     }
     add_address(lab, directory, awsvip)?;
+    says(lab, "srv1", &format!("set -e\n{directory}\n{route}"), 1, &["exists already"])?;
 
     lab.sql("srv1", "create table orders (n int)")?;
     lab.expect("srv1", "pgbaton hba add --yes 'host all postgres all trust'", &[0])?;
