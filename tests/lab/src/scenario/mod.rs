@@ -527,7 +527,6 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("sync_switchovers_round", sync::operating::switchovers::<3>),
     scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
     scenario("package_touches_no_server", versions::package::touches_no_server),
-    spoiling("address_is_changed", address_is_changed::address_is_changed, Version::AtLeast("13")),
     // Backups.
     spoiling("standby_from_a_backup", operator::backups::standby_from_a_backup, Version::AtLeast("13")),
     spoiling("restore_twice", operator::backups::restore_twice, Version::AtLeast("13")),
@@ -773,6 +772,7 @@ pub(crate) const ALL: &[Scenario] = &[
     on_bare_machines("created_node_hears_of_its_fencing", links_and_volumes::node_hears_of_its_fencing),
     on_bare_machines("create_with_tls", encrypted::from_the_start),
     on_bare_machines("create_without_an_address", layouts::without_an_address),
+    on_bare_machines("address_is_changed", address_is_changed::address_is_changed),
     on_bare_machines("cloud_address", cloud_address::cloud_address),
     on_bare_machines("layout_of_red_hat", layouts::red_hat),
     on_bare_machines("layout_of_pgdg", layouts::pgdg),
