@@ -62,7 +62,7 @@ pub(crate) fn standby_from_a_backup(lab: &Lab) -> Verdict {
     lab.wait_until_idle()?;
     back_up(lab)?;
     lab.sql(&primary, "insert into orders values (2)")?;
-    for (node, label) in [(&first, "pgBackRest"), (&second, "pg_basebackup")] {
+    for (node, label) in [(&first, "pgBackRest"), (&second, "LABEL: pgbaton copy")] {
         confirmed(lab, node, &example("reinit")?.replace("srv3", node), 0)?;
         assert_says(&lab.sql(node, "select pg_read_file('backup_label.old')")?, &[label])?;
         lab.wait_for_sync(Rule::Any(1), &lab.nodes())?;
