@@ -374,7 +374,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l cluster -d 'A new cluster\'s name [default: pgcluster, or pg-NODE with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
 crmsh\t''"
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l link -d 'A new node\'s address on a further Corosync link, with %n for its name; repeatable' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l link -d 'A new node\'s address on a further Corosync link; %n is its name' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l pgdata -d 'The data directory, if there are several or no package knows it' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l bindir -d 'PostgreSQL\'s programs [default: those of the packages]' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l wait -d 'How long to wait for the standbys' -r
@@ -434,7 +434,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l fence -d 'A fence agent and its NAME=VALUE options; %n is the node\'s name' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
 crmsh\t''"
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l link -d 'A new node\'s address on a further Corosync link, with %n for its name; repeatable' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l link -d 'A new node\'s address on a further Corosync link; %n is its name' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l zone -d 'Its zone, if the resource has sync_zone' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l wait -d 'How long to wait for it to catch up' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r

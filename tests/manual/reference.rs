@@ -82,12 +82,8 @@ fn row(entry: &Entry) -> String {
 }
 
 fn section(entry: &Entry) -> String {
-    let default = match entry.default {
-        Unset::Value(value) => format!(" The default is `{value}`."),
-        Unset::Empty | Unset::SameAs(_) => String::new(),
-    };
     let unique = if entry.unique { " No two resources may have the same value." } else { "" };
-    format!("### {}\n\n{}\n\n", entry.name, markdown(&format!("{}{default}{unique}", entry.long)))
+    format!("### {}\n\n{}\n\n", entry.name, markdown(&format!("{}{unique}", entry.long)))
 }
 
 fn action(advised: &Advised) -> String {
