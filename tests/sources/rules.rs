@@ -18,7 +18,7 @@ const ROOMS: [(&str, &[&str]); 12] = [
     ("policy", &["types", "parameters", "secret_names"]),
     ("ocf", &["types", "parameters"]),
     ("instance", &["types", "sys", "parameters", "policy"]),
-    ("cluster", &["types", "sys", "parameters", "policy"]),
+    ("cluster", &["types", "sys", "parameters", "policy", "secret_names"]),
     ("survey", &["types", "sys", "parameters", "policy", "instance", "cluster"]),
     ("agent", &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf"]),
     ("operator", &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf"]),
