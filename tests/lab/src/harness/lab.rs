@@ -302,9 +302,22 @@ impl Lab {
 
     /// Starts corosync and Pacemaker on a node that runs neither.
     pub(crate) fn start_services(&self, node: &str) -> Result<()> {
-        self.notes().stopped.remove(node);
+        if self.notes().stopped.remove(node) {
+            self.forget_shutdown_request(node)?;
+        }
         let start = if self.plan.systemd { "systemctl start pacemaker" } else { START_SERVICES };
         self.try_run(node, &["bash", "-c", start], SERVICES_START_LIMIT).map(drop)
+    }
+
+    /// The request is part of the scenario's fault. Pacemaker 2.1 may keep it in the CIB if the node leaves while there is
+    /// no DC, and then shuts the node down again as soon as it joins.
+    fn forget_shutdown_request(&self, node: &str) -> Result<()> {
+        let request = format!("//node_state[@uname='{node}']//nvpair[@name='shutdown' and @value!='0']");
+        if self.run_somewhere(&["cibadmin", "--query", "--xpath", &request]).is_ok() {
+            self.remark(format!("Pacemaker had kept the request to shut {node} down"));
+            self.run_somewhere(&["cibadmin", "--delete-all", "--force", "--xpath", &request])?;
+        }
+        Ok(())
     }
 
     pub(crate) fn runs_services(&self, node: &str) -> Result<bool> {

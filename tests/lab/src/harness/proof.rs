@@ -92,20 +92,8 @@ fn take_faults_back(lab: &Lab) -> Result<()> {
         if lab.was_struck(&node) && !lab.has_power(&node)? {
             lab.power_on(&node)?;
         } else if was_stopped {
-            forget_shutdown_request(lab, &node)?;
             lab.start_services(&node)?;
         }
-    }
-    Ok(())
-}
-
-/// The request is part of the scenario's fault. Pacemaker 2.1 may keep it in the CIB if the node leaves while there is
-/// no DC, and then shuts the node down again as soon as it joins.
-fn forget_shutdown_request(lab: &Lab, node: &str) -> Result<()> {
-    let request = format!("//node_state[@uname='{node}']//nvpair[@name='shutdown' and @value!='0']");
-    if lab.run_somewhere(&["cibadmin", "--query", "--xpath", &request]).is_ok() {
-        lab.remark(format!("Pacemaker had kept the request to shut {node} down"));
-        lab.run_somewhere(&["cibadmin", "--delete-all", "--force", "--xpath", &request])?;
     }
     Ok(())
 }
