@@ -63,8 +63,9 @@ pub(crate) fn sql_of(database: Database, node: &str, statement: &str) -> Result<
 
 fn ask(node: &str, database: Database, statement: &str, limit: Duration) -> Result<String> {
     let port = database.port().to_string();
-    // Unlike runuser, setpriv loads no PAM modules and does not fork.
-    let as_postgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"];
+    // Unlike runuser, setpriv loads no PAM modules and does not fork. It leaves root's HOME, which has no .pgpass.
+    let as_postgres =
+        ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "env", "HOME=/var/lib/postgresql"];
     let psql = [&as_postgres[..], &["psql", "-p", &port, "-XAtqc", statement]].concat();
     check_on_within(node, &psql, limit).map(|text| text.trim_end().to_owned())
 }
