@@ -140,7 +140,9 @@ pub(crate) fn in_a_restore(lab: &Lab) -> Verdict {
     back_up(lab)?;
     take_rows(lab, Stage::Backups, &|row| {
         if row.line == RESTORE { lab.wait_for_full_strength() } else { shell(lab, row.node, RESTORE).map(drop) }
-    })
+    })?;
+    // The last row is undone by another restore, which keeps the resource stopped until somebody decides on it.
+    shell(lab, "srv1", "pgbaton restore --accept --yes").map(drop)
 }
 
 pub(crate) fn at_two_sites(lab: &Lab) -> Verdict {
