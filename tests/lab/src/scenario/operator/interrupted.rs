@@ -64,6 +64,7 @@ const PROMOTED: &str = "timeout $PATIENCE sh -c 'until crm_mon -1 | grep Promote
 const DRAIN: &str = "pgbaton node drain srv1 --grace 1s --yes";
 const RETURN: &str = "pgbaton node return srv1 --yes";
 const RESTORE: &str = "pgbaton restore --latest --yes";
+const ACCEPT: &str = "pgbaton restore --accept --yes";
 
 const RELOADED: &str = r#"everywhere "pg_conf_load_time() > '$(cat /run/before)'""#;
 const RESTARTED: &str = r#"everywhere "pg_postmaster_start_time() > '$(cat /run/before)'""#;
@@ -96,7 +97,7 @@ const TABLE: &[Row] = {
         row(Drains, "srv2", RETURN, "pgbaton status >/run/told && ! grep drained /run/told", DRAIN),
         row(Backups, "srv1", RESTORE, RECOVERED, "pgbaton restore --cancel --yes"),
         row(Backups, "srv1", "pgbaton restore --cancel --yes", PROMOTED, RESTORE),
-        row(Backups, "srv1", "pgbaton restore --accept --yes", PROMOTED, RESTORE),
+        row(Backups, "srv1", ACCEPT, PROMOTED, RESTORE),
         row(Sites, "b1", "pgbaton site activate --via 'ssh root@192.0.2.11' --yes", PROMOTED, "pgbaton site release --yes >/run/told && ssh root@192.0.2.11 pgbaton site activate --yes --token $(sed -n 's/^token: //p' /run/told)"),
         row(Sites, "a1", "pgbaton site release --yes", "! crm_mon -1 | grep Promoted:", "pgbaton site activate --yes"),
         row(Bare, "srv1", "pgbaton node prepare --address 192.0.2.100", "sql \"to_regrole('replicator') is not null\"", ""),
@@ -142,7 +143,7 @@ pub(crate) fn in_a_restore(lab: &Lab) -> Verdict {
         if row.line == RESTORE { lab.wait_for_full_strength() } else { shell(lab, row.node, RESTORE).map(drop) }
     })?;
     // The last row is undone by another restore, which keeps the resource stopped until somebody decides on it.
-    shell(lab, "srv1", "pgbaton restore --accept --yes").map(drop)
+    shell(lab, "srv1", ACCEPT).map(drop)
 }
 
 pub(crate) fn at_two_sites(lab: &Lab) -> Verdict {
