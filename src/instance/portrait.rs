@@ -10,6 +10,10 @@ use crate::types::{Position, Role};
 
 /// The first query gives what `IDENTIFY_SYSTEM` does, for when no WAL sender can be had. A receiver's status is null to
 /// a role without `pg_monitor`. `wal_status` exists from version 13 on.
+///
+/// A receiver says `streaming` before its upstream has granted or refused that, and a command that waits for a standby
+/// would sooner or later look at that moment. A stream has begun once a message has come, which parts the two times, or
+/// once the receiver waits for the first.
 const STATEMENTS: [&str; 12] = [
     "IDENTIFY_SYSTEM",
     "SHOW server_version",
@@ -24,7 +28,9 @@ const STATEMENTS: [&str; 12] = [
      case when standby then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
      else pg_current_wal_flush_lsn() end as xlogpos from pg_is_in_recovery() as standby",
     "select pg_last_wal_replay_lsn() as replayed, pg_is_wal_replay_paused() as paused, \
-     exists (select from pg_stat_wal_receiver where coalesce(status, 'streaming') = 'streaming') as streams \
+     exists (select from pg_stat_wal_receiver where status is null or status = 'streaming' and \
+     (last_msg_send_time <> last_msg_receipt_time or \
+     pid in (select pid from pg_stat_get_activity(null) where wait_event = 'WalReceiverMain'))) as streams \
      where pg_is_in_recovery()",
     "select application_name as sender, sync_state from pg_stat_replication",
     "select slot_name as lost_slot from pg_replication_slots slot where to_jsonb(slot) ->> 'wal_status' = 'lost'",

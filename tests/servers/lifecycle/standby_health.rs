@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use nix::sys::signal::Signal;
+use pgbaton::instance::portrait;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes};
@@ -79,6 +80,50 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
     signal(sender, Signal::SIGCONT);
     other.await_seen(Seen::Standby);
     expect_following(other, new);
+}
+
+/// What `status` and the commands that wait for a standby ask its server.
+fn question_whether_it_streams() -> String {
+    let statement = portrait::statements().into_iter().find(|statement| statement.contains("as streams")).unwrap();
+    format!("select streams from ({statement}) as answer")
+}
+
+/// So it is after a standby's reboot, while its former WAL sender holds the slot.
+#[test]
+fn a_standby_whose_slot_is_refused_never_seems_to_stream() {
+    let (_cluster, _primary, standby) = primary_and_standby();
+    standby.stop_fast();
+    standby.configure("primary_slot_name = 'missing'\nwal_retrieve_retry_interval = 1ms");
+    standby.run_as_standby();
+
+    let claims = "exists (select from pg_stat_wal_receiver where status = 'streaming')";
+    let (mut client, question) = (standby.connect().unwrap(), question_whether_it_streams());
+    let both = client.prepare(&format!("select {claims}, ({question})")).unwrap();
+    let mut false_claims = 0;
+    wait_until("the receiver has often claimed to stream", || {
+        for _ in 0..100 {
+            let row = client.query_one(&both, &[]).unwrap();
+            assert!(!row.get::<_, bool>(1), "a receiver that is refused was taken for a stream");
+            false_claims += u32::from(row.get::<_, bool>(0));
+        }
+        false_claims >= 50
+    });
+}
+
+/// So it is after a base backup, which ends a segment.
+#[test]
+fn a_standby_streams_although_the_primary_has_nothing_to_send() {
+    let (_cluster, primary, standby) = primary_and_standby();
+    let has_no_message = "select count(*) from pg_stat_wal_receiver where last_msg_send_time = last_msg_receipt_time";
+    // The primary may write WAL of its own accord at any time.
+    wait_until("it streams before the first message", || {
+        primary.sql("select pg_switch_wal()");
+        await_received(&primary);
+        standby.stop_fast();
+        standby.run_as_standby();
+        primary.await_streaming("srv2");
+        standby.sql(&question_whether_it_streams()) == "t" && standby.sql(has_no_message) == "1"
+    });
 }
 
 /// As after a power loss of all nodes, srv3 starts with these settings and on its own timeline only.
