@@ -59,12 +59,13 @@ fn named_in<'a>(text: &'a str, reports: &'a [Report], ending: &'a str) -> impl I
     reports.iter().filter(move |report| report.name.ends_with(ending) && text.contains(&report.name))
 }
 
-/// The sentences that name no file, and the beginnings of the lists that the others name.
+/// The sentences that name no file, or all if there are no others, and the beginnings of the lists that the others name.
 fn with_lists(text: &str, reports: &[Report]) -> String {
     let is_filler = |line: &&str| line.ends_with(" fatal") || ["*failure*", "Failure, exiting"].contains(&line.trim());
     let text_of_lines = on_one_line(&joined(text.lines().filter(|line| !is_filler(line)), " "));
     let names_file = |sentence: &&str| sentence.contains(".txt") || sentence.contains(".log");
-    let mut parts = vec![shortened(&joined(text_of_lines.split(". ").filter(|it| !names_file(it)), ". "))];
+    let without_files = joined(text_of_lines.split(". ").filter(|it| !names_file(it)), ". ");
+    let mut parts = vec![shortened(if without_files.is_empty() { &text_of_lines } else { &without_files })];
     for list in named_in(text, reports, ".txt") {
         let more = list.text.lines().count().saturating_sub(LISTED);
         let first = on_one_line(&joined(list.text.lines().take(LISTED), " "));
@@ -128,6 +129,15 @@ mod tests {
             failure(output, &report("tables_using_reg.txt", "In database: shop\n  public.t.f\n")),
             "Your installation contains one of the reg* data types in user tables. In database: shop public.t.f"
         );
+    }
+
+    #[test]
+    fn a_cause_that_names_a_file_is_kept_if_there_is_no_other() {
+        let output = "\nconnection to server on socket \"/tmp/.s.PGSQL.50432\" failed: No such file or directory\n\n\
+            could not connect to source postmaster started with the command:\n\
+            \"pg_ctl\" -w -l \"/d/log/pg_upgrade_server.log\" start\nFailure, exiting\n";
+        let cause = failure(output, &report("pg_upgrade_server.log", "server started\n"));
+        assert!(cause.starts_with("connection to server on socket"), "{cause}");
     }
 
     #[test]
