@@ -230,10 +230,12 @@ pub(crate) fn run(
     })?;
     let is_shut_down = control.shutdown_checkpoint().is_some();
     let (home, plan) = (upgrade.home.clone(), upgrade.plan.clone());
+    // A power cut can bring the file back even after a clean shutdown. `pg_upgrade` would then start the server to try
+    // it, and look for its socket in the default directory.
+    launch::remove_stale_pid_file(&programs.old, unlimited()).map_err(|error| error.to_string())?;
     let mut before = None;
     if !is_shut_down {
         // As after a power cut. Recovery without the signal file stays on the timeline.
-        launch::remove_stale_pid_file(&programs.old, unlimited()).map_err(|error| error.to_string())?;
         programs.run_single(&programs.old, &programs.private_settings(&plan.old, &home), "")?;
     } else if plan.linker.is_some() {
         let (home, major, end) = (home.clone(), plan.old.major, bundle::end_of(control));

@@ -117,7 +117,13 @@ pub(crate) fn killed(lab: &Lab) -> Verdict {
 
 pub(crate) fn with_power_cuts(lab: &Lab) -> Verdict {
     let ((before, client), node) = (set_up(lab)?, lab.primary()?);
+    let (pid_file, copy) = ("/var/lib/postgresql/15/main/postmaster.pid", "/var/log/postmaster.pid");
+    says(lab, &node, &format!("cp -p {pid_file} {copy} && sync"), 0, &[])?;
     for moment in [STOPPING, RESTORING_SCHEMA, LINKING, UPGRADED, STARTING, PROMOTED] {
+        if moment == LINKING {
+            // Whether the last cut has undone the file's removal depends on when the journal was committed.
+            says(lab, &node, &format!("cp -p {copy} {pid_file}"), 0, &[])?;
+        }
         strike(lab, &node, moment, CUT_POWER)?;
         wait::until_true("its fencing", LIMIT, || lab.has_power(&node))?;
         lab.wait_until("its return", LIMIT, |state| state.online.contains(&node))?;
