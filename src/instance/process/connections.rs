@@ -1,4 +1,4 @@
-//! The kernel's list of TCP connections.
+//! The kernel's list of the TCP connections that their clients take for open.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -8,15 +8,17 @@ use crate::policy::slots::senders::Connection;
 use crate::sys::Deadline;
 
 const ESTABLISHED: &str = "01";
+/// The server has closed it, but the client does not know. That lasts if the server's address has left the node.
+const FIN_WAIT1: &str = "04";
 
-/// The established connection from this client to this port. A busy server has thousands, so they are not collected.
+/// The connection from this client to this port. A busy server has thousands, so they are not collected.
 pub(crate) fn find(client: SocketAddr, port: u16) -> Option<Connection> {
     let file = File::open(if client.is_ipv4() { "/proc/net/tcp" } else { "/proc/net/tcp6" }).ok()?;
     let mut all = BufReader::new(file).lines().map_while(Result::ok).filter_map(|line| connection(&line));
     all.find(|it| it.remote == client && it.local.port() == port)
 }
 
-/// The established connections to this port, as far as they are read by the deadline.
+/// The connections to this port, as far as they are read by the deadline.
 pub(crate) fn to_port(port: u16, deadline: Deadline) -> Vec<Connection> {
     let mut found = Vec::new();
     for file in ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok()) {
@@ -29,7 +31,7 @@ pub(crate) fn to_port(port: u16, deadline: Deadline) -> Vec<Connection> {
 /// The columns are those of `get_tcp4_sock` in tcp_ipv4.c.
 fn connection(line: &str) -> Option<Connection> {
     let columns: Vec<_> = line.split_whitespace().take(7).collect();
-    let [_, local, remote, ESTABLISHED, _, _, retransmissions] = columns[..] else { return None };
+    let [_, local, remote, ESTABLISHED | FIN_WAIT1, _, _, retransmissions] = columns[..] else { return None };
     let retransmissions = u32::from_str_radix(retransmissions, 16).ok()?;
     Some(Connection { local: endpoint(local)?, remote: endpoint(remote)?, retransmissions })
 }

@@ -15,7 +15,7 @@ use core::net::{IpAddr, SocketAddr};
 /// after ten.
 const RETRANSMISSIONS: u32 = 6;
 
-/// An established TCP connection, as the kernel lists it.
+/// A TCP connection, as the kernel lists it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Connection {
     pub(crate) local: SocketAddr,

@@ -84,7 +84,7 @@ fn read_addresses_and_nodes(cx: &Context, noted: &mut ClientNotes, deadline: Dea
 }
 
 /// A former primary may have had to run before its addresses had left. The kernel keeps the connections that it has
-/// admitted then.
+/// admitted then, for a minute or two even if the server has been restarted since.
 fn give_to_primary(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
     if noted.addresses.is_empty() || noted.addresses.iter().copied().any(address::is_local) {
         return Ok(());

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Verdict;
 use crate::error::Result;
+use crate::harness::sync::Rule;
 use crate::harness::{Client, Lab};
 use crate::wait;
 
@@ -50,6 +51,25 @@ pub(super) fn wal_volume_full_where_most_wal_is(lab: &Lab) -> Verdict {
     standbys.iter().try_for_each(|standby| lab.receive_again(standby))?;
     lab.free_wal_volume(&old)?;
     recover(lab, client)
+}
+
+/// Pacemaker starts the crashed server beside the address, and it admits the client. When the address has left, the
+/// server is restarted to follow the new primary, so it closes a connection whose client it can no longer reach.
+pub(super) fn client_of_a_crashed_primary_does_not_hang(lab: &Lab) -> Verdict {
+    let old = lab.make_primary_with_a_small_wal_volume()?;
+    lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    lab.configure(&old, "restore_command = 'false'")?;
+    let (waiting, writing) = (lab.waiting_client()?, lab.writing_client()?);
+    writing.wait_for_rows(50)?;
+    waiting.let_connections_age();
+
+    let (mark, _slow) = (lab.mark_logs()?, lab.slow_address("stop", Duration::from_secs(2))?);
+    fill_until_panic(lab, &old)?;
+    lab.wait_for_another_primary(&old)?;
+    lab.wait_until_logged(&mark, "only; restarting it to follow")?;
+    waiting.assert_none_hangs()?;
+    lab.free_wal_volume(&old)?;
+    recover(lab, writing)
 }
 
 fn fill_until_panic(lab: &Lab, node: &str) -> Verdict {
