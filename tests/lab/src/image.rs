@@ -54,9 +54,10 @@ const PACKAGES: &[&str] = &[
     "systemd-sysv",
     "xinetd",
 ];
-/// The drivers, their pools, and a PgBouncer that keeps prepared statements.
+/// The drivers, their pools, a newer HAProxy, and a PgBouncer that keeps prepared statements.
 const APPLICATIONS: &[&str] = &[
     "default-jdk-headless",
+    "haproxy",
     "iproute2",
     "libhikaricp-java",
     "libpostgresql-jdbc-java",

@@ -2,15 +2,18 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Stdio;
 use std::time::Duration;
 
 use super::machine::Machine;
 use super::session::Patience;
 use super::{Client, Lab};
 use crate::error::{Doing, Result};
+use crate::image::Root;
 use crate::wait::{self, Seen};
 
 const XINETD: &str = include_str!("../../../../packaging/examples/xinetd.conf");
+const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// It runs until it is dropped.
@@ -21,19 +24,33 @@ pub(crate) struct Haproxy {
 }
 
 impl Haproxy {
-    pub(crate) fn start() -> Result<Self> {
-        let machine = Machine::start(&["haproxy", "-q", "-db", "-f", "haproxy.cfg", "-f", "haproxy-agent-check.cfg"])?;
+    pub(crate) fn start(root: Root) -> Result<Self> {
+        let program = ["haproxy", "-q", "-db", "-f", "haproxy.cfg", "-f", "haproxy-agent-check.cfg"];
+        let machine = Machine::start_in(root, &program, Stdio::inherit())?;
         Ok(Self { address: machine.address.clone(), machine })
     }
 
     /// Also starts the nodes' health checks. At first HAProxy takes every server to be up.
-    pub(super) fn before_pgbaton(lab: &Lab, primary: &str) -> Result<Machine> {
+    pub(crate) fn before_pgbaton(lab: &Lab, root: Root, primary: &str) -> Result<Self> {
         lab.nodes().iter().try_for_each(|node| start_xinetd(lab, node))?;
-        let proxy = Self::start()?;
+        let proxy = Self::start(root)?;
         proxy.wait_until("primary", "UP", &[primary.to_owned()])?;
         proxy.wait_until("primary-by-agent", "UP", &[primary.to_owned()])?;
         proxy.wait_until("standbys", "UP", &lab.standbys()?)?;
-        Ok(proxy.machine)
+        Ok(proxy)
+    }
+
+    pub(super) fn into_machine(self) -> Machine {
+        self.machine
+    }
+
+    /// A connection to that port, whose client has asked for TLS and waits for the answer.
+    pub(crate) fn begin_login(&self, port: u16) -> Result<TcpStream> {
+        self.machine.in_its_network(|| {
+            let mut stream = TcpStream::connect(("127.0.0.1", port)).doing(|| "connect to HAProxy".to_owned())?;
+            stream.write_all(&SSL_REQUEST).doing(|| "write to HAProxy".to_owned())?;
+            Ok(stream)
+        })
     }
 
     pub(super) fn before_patroni(primary: &str) -> Result<Machine> {

@@ -67,7 +67,7 @@ impl Lab {
         self.sql(&primary, SCHEMA)?;
         let (proxy, port) = match route {
             Route::Address | Route::HostList => (None, 5432),
-            Route::Haproxy(port) => (Some(Haproxy::before_pgbaton(self, &primary)?), port),
+            Route::Haproxy(port) => (Some(Haproxy::before_pgbaton(self, Root::Nodes, &primary)?.into_machine()), port),
             Route::HaproxyOfPatroni => (Some(Haproxy::before_patroni(&primary)?), 5000),
             Route::PgbouncerOfNodes => (self.pgbouncer_machines(&[""])?.pop(), 6432),
             Route::CurrentPgbouncer => (self.pgbouncer_machines_in(Root::Applications, &[""])?.pop(), 6432),

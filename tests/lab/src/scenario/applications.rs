@@ -1,5 +1,7 @@
 //! Changes of the primary as applications see them: no session may hang, on any route.
 
+use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -9,7 +11,10 @@ use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::harness::applications::Applications;
 use crate::harness::conditions::Condition;
+use crate::harness::haproxy::Haproxy;
 use crate::harness::routes::{PORT_FOR_READS, Route, Settings};
+use crate::image::Root;
+use crate::wait::{self, Seen};
 
 const READ_ONLY: &str = "25006";
 const ANY_ERROR: &str = "";
@@ -119,6 +124,36 @@ pub(super) fn through_haproxy<const PORT: u16>(lab: &Lab) -> Verdict {
     switch_over(lab)?;
     judge(lab, applications, "switchover", None)?;
     lose(lab, applications, &lab.primary()?, None)
+}
+
+/// With Debian 13's HAProxy. Some of the logins are on their way to the lost node when HAProxy gives it up.
+pub(super) fn logins_through_haproxy_during_a_failover(lab: &Lab) -> Verdict {
+    let primary = &lab.primary()?;
+    let proxy = Haproxy::before_pgbaton(lab, Root::Applications, primary)?;
+    lab.stays_off_after_fencing(primary)?;
+    lab.power_off(primary)?;
+    let mut logins = Vec::new();
+    for _ in 0..50 {
+        for port in [5000, 5002] {
+            logins.push((port, proxy.begin_login(port)?));
+        }
+        sleep(Duration::from_millis(200));
+    }
+    let next = [lab.wait_for_another_primary(primary)?];
+    proxy.wait_until("primary", "UP", &next)?;
+
+    wait::until("an answer or an error for each login", Duration::from_secs(20), || {
+        logins.retain(|(_, stream)| still_waits(stream));
+        let ports: Vec<_> = logins.iter().map(|(port, _)| port).collect();
+        Ok(if ports.is_empty() { Seen::Yes(()) } else { Seen::NotYet(format!("logins hang on {ports:?}")) })
+    })?;
+    lab.boots_after_fencing(primary)?;
+    lab.power_on(primary)
+}
+
+fn still_waits(stream: &TcpStream) -> bool {
+    let answer = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut [0]));
+    answer.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
 pub(super) fn reading_through_haproxy(lab: &Lab) -> Verdict {

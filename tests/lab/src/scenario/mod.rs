@@ -657,6 +657,7 @@ pub(crate) const ALL: &[Scenario] = &[
     without_address("drivers_by_a_list_of_hosts", applications::by_a_list_of_hosts),
     without_address("drivers_through_haproxy", applications::through_haproxy::<5000>),
     without_address("drivers_through_haproxy_by_agent", applications::through_haproxy::<5002>),
+    without_address("haproxy_logins_during_a_failover", applications::logins_through_haproxy_during_a_failover),
     without_address("drivers_read_through_haproxy", applications::reading_through_haproxy),
     Scenario {
         converts: Some(Contender::Paf),

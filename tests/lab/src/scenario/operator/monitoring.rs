@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::harness::haproxy::{Haproxy, start_xinetd};
+use crate::image::Root;
 use crate::scenario::Verdict;
 
 const BACKUP: &str = include_str!("../../../../../packaging/examples/pgbackrest-backup.sh");
@@ -15,7 +16,7 @@ pub(crate) fn haproxy_follows(lab: &Lab) -> Verdict {
     lab.use_synchronous_commit()?;
     let (first, standbys) = (lab.primary()?, lab.standbys()?);
     lab.nodes().iter().try_for_each(|node| start_xinetd(lab, node))?;
-    let proxy = Haproxy::start()?;
+    let proxy = Haproxy::start(Root::Nodes)?;
     assert_routes(lab, &proxy, &first, &standbys)?;
     let client = proxy.writing_client(lab, 5000)?;
     client.wait_for_rows(50)?;
