@@ -151,6 +151,10 @@ fn look_after_recovery(cx: &Context, watch: &mut Watch) -> Outcome {
         Answer::Failed(code, why) => Err(Failure::new(code, why)),
         _ if cx.request.meta.probe || !cx.request.in_cluster() => Ok(healthy(role)),
         _ => {
+            if role == Role::Standby {
+                // The new primary stops waking clients before a long replay has ended.
+                clients::listing::look_after(cx, role);
+            }
             if let Some(condition) = rejoin::repair::repair_closed(cx)? {
                 return Ok(report::publish(cx, &condition));
             }

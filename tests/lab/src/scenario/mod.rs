@@ -333,6 +333,10 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("wal_volume_full", wal_volume_full::wal_volume_full),
     scenario("wal_volume_full_where_most_wal_is", wal_volume_full::wal_volume_full_where_most_wal_is),
     scenario("client_of_a_crashed_primary_does_not_hang", wal_volume_full::client_of_a_crashed_primary_does_not_hang),
+    scenario(
+        "client_does_not_wait_for_the_old_primarys_replay",
+        wal_volume_full::client_does_not_wait_for_the_old_primarys_replay,
+    ),
     scenario("wrong_application_name", wrong_application_name::wrong_application_name),
     scenario("sigkill_of_the_controller", sigkill_of_the_controller::sigkill_of_the_controller),
     scenario("throttled_slow_recovery", throttled::slow_recovery),

@@ -5,10 +5,15 @@ use std::time::Duration;
 
 use super::Verdict;
 use crate::error::Result;
+use crate::harness::conditions::Condition;
+use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
 use crate::harness::{Client, Lab};
+use crate::node::slow_disk;
 use crate::wait;
 
+/// The crashed server admits the client before the address has left.
+const SLOW_ADDRESS: Duration = Duration::from_secs(2);
 /// A handful of segments are there already and need no more room.
 const PANIC_LIMIT: Duration = Duration::from_secs(60);
 /// A monitor, the recovery, and what Pacemaker does around them.
@@ -57,19 +62,45 @@ pub(super) fn wal_volume_full_where_most_wal_is(lab: &Lab) -> Verdict {
 /// server is restarted to follow the new primary, so it closes a connection whose client it can no longer reach.
 pub(super) fn client_of_a_crashed_primary_does_not_hang(lab: &Lab) -> Verdict {
     let old = lab.make_primary_with_a_small_wal_volume()?;
+    let _slow = lab.slow_address("stop", SLOW_ADDRESS)?;
+    let writing = crash_and_wake_a_client(lab, &old, "false")?;
+    lab.free_wal_volume(&old)?;
+    recover(lab, writing)
+}
+
+/// That restart replays all WAL since the last checkpoint again, here at a page in two seconds.
+pub(super) fn client_does_not_wait_for_the_old_primarys_replay(lab: &Lab) -> Verdict {
+    let old = lab.a_standby()?;
+    let slow_disk = lab.impose(Condition::SlowDisk, &old)?;
+    lab.give_wal_a_small_volume(&old)?;
+    lab.wait_for_full_strength()?;
+    lab.switch_over_to(&old)?;
+    lab.wait_for_full_strength()?;
+    let _slow = lab.slow_address("stop", SLOW_ADDRESS)?;
+    lab.run(&old, &["chmod", "a+w", slow_disk::SWITCH])?;
+    // Only the start after the crash is confined to a timeline.
+    let slows_the_restart_down =
+        format!("grep -q recovery_target_timeline postmaster.opts || truncate -cs 2000 {}; false", slow_disk::SWITCH);
+    let writing = crash_and_wake_a_client(lab, &old, &slows_the_restart_down)?;
+    demand(lab.sql(&old, "select").is_err(), format!("the replay on {old} has ended too soon"))?;
+    drop(slow_disk);
+    lab.free_wal_volume(&old)?;
+    recover(lab, writing)
+}
+
+fn crash_and_wake_a_client(lab: &Lab, old: &str, restore_command: &str) -> Result<Client> {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
-    lab.configure(&old, "restore_command = 'false'")?;
+    lab.configure(old, &format!("restore_command = '{restore_command}'"))?;
     let (waiting, writing) = (lab.waiting_client()?, lab.writing_client()?);
     writing.wait_for_rows(50)?;
     waiting.let_connections_age();
 
-    let (mark, _slow) = (lab.mark_logs()?, lab.slow_address("stop", Duration::from_secs(2))?);
-    fill_until_panic(lab, &old)?;
-    lab.wait_for_another_primary(&old)?;
+    let mark = lab.mark_logs()?;
+    fill_until_panic(lab, old)?;
+    lab.wait_for_another_primary(old)?;
     lab.wait_until_logged(&mark, "only; restarting it to follow")?;
     waiting.assert_none_hangs()?;
-    lab.free_wal_volume(&old)?;
-    recover(lab, writing)
+    Ok(writing)
 }
 
 fn fill_until_panic(lab: &Lab, node: &str) -> Verdict {
