@@ -40,7 +40,9 @@ pub(crate) fn maintain(cx: &Context, role: Role, session: &Session) {
 }
 
 fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
-    let (wish, own) = (cx.request.parameters.slots()?, cx.node.name()?);
+    // The monitor has logged a malformed value, as it does for every parameter. The slots stay as they are.
+    let Ok(wish) = cx.request.parameters.slots() else { return Ok(()) };
+    let own = cx.node.name()?;
     let deadline = cx.deadline().at_most(TIME);
     let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
     if own_slots(&facts.slots).iter().any(|own| own.slot.user.is_some()) {
