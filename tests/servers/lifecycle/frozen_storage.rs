@@ -49,11 +49,16 @@ fn a_receiver_that_has_heard_nothing_for_long_does_not_stream() {
     volume.freeze();
     primary.sql("create table row (n int)");
     let begin = Instant::now();
-    while cluster.attributes.state("srv2") == "streaming" && begin.elapsed() < Duration::from_secs(70) {
+    let mut states = vec!["streaming".to_owned()];
+    while !states.iter().any(|state| state == "not streaming") && begin.elapsed() < Duration::from_secs(70) {
         answered_within(&monitor, Duration::from_secs(20));
+        states.push(cluster.attributes.state("srv2"));
     }
     volume.thaw();
-    assert_eq!(cluster.attributes.state("srv2"), "not streaming");
+    states.dedup();
+    // It is stalled first if the receiver has learned of the new WAL before it came to wait for the disk.
+    let expected = states == ["streaming", "not streaming"] || states == ["streaming", "stalled", "not streaming"];
+    assert!(expected, "{states:?}");
 }
 
 #[test]
