@@ -28,7 +28,11 @@ const SERVICES_STOP_LIMIT: Duration = Duration::from_secs(60);
 const SERVICES_START_LIMIT: Duration = Duration::from_secs(30);
 /// What the unit files start. Their output would keep the caller waiting.
 const START_SERVICES: &str = "corosync && until corosync-cmapctl totem.cluster_name >/dev/null 2>&1; do sleep 0.1; done
+    if corosync-cmapctl quorum.device.model | grep -q .; then setsid corosync-qdevice -f </dev/null >/dev/null 2>&1 & fi
     PCMK_logfile=/var/log/pacemaker/pacemaker.log setsid pacemakerd </dev/null >/dev/null 2>&1 &";
+/// The quorum device's unit stops with Corosync's, but does not start with it.
+const START_UNITS: &str = "systemctl start pacemaker
+    if corosync-cmapctl quorum.device.model | grep -q .; then systemctl start corosync-qdevice; fi";
 /// The clone that the commands for people speak of.
 pub(crate) const CLONE: &str = "pgsql-clone";
 
@@ -300,12 +304,12 @@ impl Lab {
         Ok(())
     }
 
-    /// Starts corosync and Pacemaker on a node that runs neither.
+    /// Starts corosync, its quorum device and Pacemaker on a node that runs none of them.
     pub(crate) fn start_services(&self, node: &str) -> Result<()> {
         if self.notes().stopped.remove(node) {
             self.forget_shutdown_request(node)?;
         }
-        let start = if self.plan.systemd { "systemctl start pacemaker" } else { START_SERVICES };
+        let start = if self.plan.systemd { START_UNITS } else { START_SERVICES };
         self.try_run(node, &["bash", "-c", start], SERVICES_START_LIMIT).map(drop)
     }
 
