@@ -5,7 +5,7 @@ use std::thread;
 use super::aftermath::{self, Before};
 use super::clients::Clients;
 use super::commands::draw::Administrator;
-use super::fault::Fault;
+use super::fault::{Fault, Kind};
 use super::healing;
 use super::load::Load;
 use super::neighbour::Neighbour;
@@ -70,6 +70,9 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     let views = views.map(Views::stop).unwrap_or_default();
     let load_mb = load.stop();
     let ended = clock.now();
+    if faults.iter().any(|fault| fault.kind == Kind::ClockSet) {
+        cancel_sleep_on_the_primary(lab);
+    }
     let hang = waiting.filter(|_| healing.healed_after.is_some()).and_then(|client| hang_of(&client));
     drop(imposed);
     refuse_lost_volume(lab, &before, small_volume.as_deref())?;
@@ -93,6 +96,15 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
         aftermath,
     };
     Ok(Played { round, small_volume })
+}
+
+/// `pg_sleep` waits for a date, which lies years ahead once the clock is set back. A client that waits for a lost server
+/// is not reached by this.
+fn cancel_sleep_on_the_primary(lab: &Lab) {
+    let cancel =
+        "select pg_cancel_backend(pid) from pg_stat_activity where usename = 'client' and wait_event = 'PgSleep'";
+    // A cluster without a primary is a finding of its own.
+    let _ = lab.primary().and_then(|primary| lab.sql(&primary, cancel));
 }
 
 fn hang_of(client: &Applications) -> Option<Hang> {
