@@ -75,11 +75,24 @@ fn switch_off_and_downgrade(lab: &Lab, client: &Client, released: &Path) -> Verd
     lab.wait_for_full_strength()?;
     install(lab, client, released)?;
 
-    let new = lab.a_standby()?;
+    // Pacemaker goes by the meta-data of an instance's last start when a parameter changes.
+    let can_reload = lab.run_somewhere(&["pgbaton", "ocf", "meta-data"])?.contains(r#"name="reload-agent""#);
+    let (old, new) = (lab.primary()?, lab.a_standby()?);
+    if !can_reload {
+        lab.standbys()?.iter().try_for_each(|node| restart(lab, node))?;
+    }
     lab.switch_over_to(&new)?;
     lab.wait_for_full_strength()?;
+    if !can_reload {
+        restart(lab, &old)?;
+    }
     match (lab.left_of_sync(None)?, lab.standby_names(&new)?) {
         (None, names) if names.is_empty() => Ok(()),
         (left, names) => unexpected(format!("sync=off has left {left:?} behind, and {new} has the setting '{names}'")),
     }
+}
+
+fn restart(lab: &Lab, standby: &str) -> Verdict {
+    lab.restart_instance(standby)?;
+    lab.wait_for_full_strength()
 }
