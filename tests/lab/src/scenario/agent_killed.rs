@@ -37,18 +37,19 @@ pub(super) fn agent_killed_in_stop(lab: &Lab) -> Verdict {
     lab.use_synchronous_commit()?;
     let client = lab.writing_client()?;
     for moment in MOMENTS {
-        let old = lab.primary()?;
+        // A demoted server stays down until the address has left, so only a standby's stop has a server to shut down.
+        let victim = if moment == Moment::Halfway { lab.a_standby()? } else { lab.primary()? };
         let before = lab.boots();
-        lab.expect_failure("stop", &old);
-        lab.expect_fencing(&old);
-        let ambush = lab.ambush(&old, "stop", moment)?;
-        lab.standby_mode(&old, true)?;
+        lab.expect_failure("stop", &victim);
+        lab.expect_fencing(&victim);
+        let ambush = lab.ambush(&victim, "stop", moment)?;
+        lab.standby_mode(&victim, true)?;
         ambush.wait()?;
 
-        lab.wait_for_another_primary(&old)?;
+        lab.wait_for_another_primary(&victim)?;
         client.wait_for_rows(50)?;
-        lab.wait_until_fenced_and_back(&old, &before)?;
-        lab.standby_mode(&old, false)?;
+        lab.wait_until_fenced_and_back(&victim, &before)?;
+        lab.standby_mode(&victim, false)?;
         lab.wait_for_full_strength()?;
     }
     client.stop()?.assert_nothing_lost()?;
