@@ -129,6 +129,9 @@ fn missing_in(lab: &Lab, database: Database, state: &State) -> Result<Option<Str
         if sql_of(database, standby, "select pg_is_in_recovery()")? != "t" {
             return told(format!("{standby} takes writes and is not promoted"));
         }
+        if sql_of(database, standby, "select status from pg_stat_wal_receiver")? != "streaming" {
+            return told(format!("{standby} has no stream, although {primary} has a WAL sender for it"));
+        }
     }
     Ok(None)
 }
