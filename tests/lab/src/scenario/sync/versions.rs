@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use super::{ANY_ONE, OFF, ON, bring_back, lose_for_now, record_of_one};
+use crate::cluster::state::RESOURCE;
 use crate::error::unexpected;
 use crate::harness::{Client, Lab};
 use crate::package;
@@ -85,6 +86,9 @@ fn switch_off_and_downgrade(lab: &Lab, client: &Client, released: &Path) -> Verd
     lab.wait_for_full_strength()?;
     if !can_reload {
         restart(lab, &old)?;
+        // The list of reloadable parameters stays in the history of each instance.
+        lab.run_somewhere(&["crm_resource", "--refresh", "--resource", RESOURCE])?;
+        lab.wait_for_full_strength()?;
     }
     match (lab.left_of_sync(None)?, lab.standby_names(&new)?) {
         (None, names) if names.is_empty() => Ok(()),
