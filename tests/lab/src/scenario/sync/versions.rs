@@ -2,14 +2,17 @@
 //! place, and once as it should be done. A release that knows `sync` has it on before the upgrade, and after the first downgrade.
 
 use std::path::Path;
+use std::time::Duration;
 
 use super::{ANY_ONE, OFF, ON, bring_back, lose_for_now, record_of_one};
 use crate::cluster::state::RESOURCE;
 use crate::error::unexpected;
 use crate::harness::{Client, Lab};
-use crate::package;
 use crate::scenario::Verdict;
 use crate::scenario::upgrade_and_downgrade::{assert_all_was_read, packages};
+use crate::{package, wait};
+
+const SETTING_LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) fn upgrade(lab: &Lab) -> Verdict {
     let (released, current) = packages(lab)?;
@@ -24,6 +27,9 @@ pub(crate) fn upgrade(lab: &Lab) -> Verdict {
     lab.use_sync(ANY_ONE, &[ON])?;
     fail_over(lab, &client)?;
     lab.wait_until_all_in_sync(ANY_ONE)?;
+    if !knows_sync {
+        wait_for_the_standbys_settings(lab)?;
+    }
 
     install(lab, &client, released)?;
     if knows_sync {
@@ -57,6 +63,17 @@ fn fail_over(lab: &Lab, client: &Client) -> Verdict {
     client.wait_for_rows(50)?;
     bring_back(lab, &old)?;
     lab.wait_for_full_strength()
+}
+
+/// An agent without `sync` promotes a standby with the setting that it has. One that has just returned holds up all
+/// commits, until its next monitor finds it in the record.
+fn wait_for_the_standbys_settings(lab: &Lab) -> Verdict {
+    for standby in lab.standbys()? {
+        wait::until_true(&format!("the setting of {standby}"), SETTING_LIMIT, || {
+            Ok(lab.standby_names(&standby)?.starts_with("ANY 1 "))
+        })?;
+    }
+    Ok(())
 }
 
 /// By this record only the primary may be promoted. An agent without `sync` promotes another node, and leaves the record as it is.
