@@ -1,6 +1,7 @@
 //! The network between the nodes: a bridge in the power switch's own namespace, one port per node and client.
 //! Where the lab has sites, each has a bridge of its own with an uplink to that one.
 
+use std::net::Ipv4Addr;
 use std::process::Command;
 use std::time::Duration;
 
@@ -205,6 +206,16 @@ pub(crate) fn address_eth0(address: &str) -> Result<()> {
     ip(&["link", "set", "lo", "up"])?;
     ip(&["address", "add", &format!("{address}/{PREFIX_LENGTH}"), "broadcast", "+", "dev", "eth0"])?;
     ip(&["link", "set", "eth0", "up"])
+}
+
+/// Gives that end a hardware address that follows from its IP address. With a random one, a node that knew an earlier
+/// machine at this address would send to the old one until its ARP entry expires, half a minute later.
+pub(crate) fn fix_hardware_address(address: &str) -> Result<()> {
+    let Ok(address) = address.parse::<Ipv4Addr>() else {
+        return unexpected(format!("'{address}' is no IPv4 address"));
+    };
+    let [a, b, c, d] = address.octets();
+    ip(&["link", "set", "eth0", "address", &format!("02:00:{a:02x}:{b:02x}:{c:02x}:{d:02x}")])
 }
 
 fn exists(port: &str) -> Result<bool> {

@@ -39,7 +39,10 @@ impl Machine {
         let ours = fs::read_link("/proc/thread-self/ns/net").ok();
         wait::until_true("the machine's network", LIMIT, || Ok(fs::read_link(machine.network()).ok() != ours))?;
         switch::order(&format!("plug client{} {}", sequence % 1000, machine.sandbox.id()))?;
-        machine.in_its_network(|| net::address_eth0(&machine.address))?;
+        machine.in_its_network(|| {
+            net::fix_hardware_address(&machine.address)?;
+            net::address_eth0(&machine.address)
+        })?;
         Ok(machine)
     }
 
