@@ -32,8 +32,8 @@ pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
     says(&format!("{both} --dry-run"), 0, &["ignored [next-start]"])?;
     demand(lab.json(old, "history")?["overruled"] == before, "a refusal or a dry run is in the history")?;
 
-    // It does not end well for the old primary, as announced.
-    lab.expect_failure("demote", old);
+    // It does not end well for the old primary, as announced. A monitor starts it once the address has left.
+    lab.expect_failure("monitor", old);
     lab.expect_failure("start", old);
     assert_says(&lab.expect(old, &format!("{both} --wait 25s"), &[1, 124])?, &[&format!("{new} takes writes")])?;
     lab.assert_primary(new)?;
