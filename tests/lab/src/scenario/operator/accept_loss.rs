@@ -197,7 +197,10 @@ pub(crate) fn in_a_minority(lab: &Lab) -> Verdict {
     client.wait_for_rows(ROWS)?;
     lose_for_good(lab, old)?;
     lose_for_good(lab, ahead)?;
-    lab.wait_until_alone_as_standby(last)?;
+    wait::until_true("the stop for lack of quorum", LIMIT, || {
+        let state = lab.state_seen_by(last)?;
+        Ok(!state.quorum && !state.unpromoted.contains(last))
+    })?;
     lab.run(last, &["corosync-quorumtool", "-e", "1"])?;
     expect_loss(accept(lab, client, (last, ""), &["half of the nodes"])?)
 }
