@@ -59,14 +59,21 @@ pub fn mistake_in_hba(session: &Session, deadline: Deadline) -> Option<String> {
 
 /// A digest of what the configuration files say now about these settings, and of their mistakes, if the role may see that.
 pub(crate) fn digest_of_files(session: &Session, names: &[&str], deadline: Deadline) -> Option<String> {
-    // The view parses the files anew, so it also shows what has not been reloaded.
+    let rights = "select has_table_privilege('pg_file_settings', 'select') as may_read, \
+                  current_setting('is_superuser') = 'on' as is_superuser";
+    let rights = session.row(rights, deadline).ok()??;
+    if !rights.is_true("may_read") {
+        return None;
+    }
+    // The view parses the files anew, so it also shows what has not been reloaded. Each time, the server would log
+    // every missing file of `include_if_exists`, and this statement with it.
+    let silence = if rights.is_true("is_superuser") { "set local log_min_messages = fatal; " } else { "" };
     let sql = format!(
-        "select coalesce(sum(hashtext(concat_ws(' ', name, setting, applied, error))), 0) from pg_file_settings \
-         where error is not null or lower(name) in ('{}')",
+        "{silence}select coalesce(sum(hashtext(concat_ws(' ', name, setting, applied, error))), 0) \
+         from pg_file_settings where error is not null or lower(name) in ('{}')",
         names.join("', '")
     );
-    let may = session.is_true("select has_table_privilege('pg_file_settings', 'select')", deadline).ok()?;
-    if may { session.value(&sql, deadline).ok()? } else { None }
+    session.value(&sql, deadline).ok()?
 }
 
 /// The rules of `pg_hba.conf` and of the files that it names, if the role may see them.

@@ -76,10 +76,6 @@ fn setting(node: &Node) -> String {
     node.sql("select setting from pg_settings where name = 'primary_conninfo'")
 }
 
-fn server_log(node: &Node) -> String {
-    fs::read_to_string(node.data.with_file_name("server.log")).unwrap()
-}
-
 #[test]
 fn after_a_promotion_a_standby_follows_the_new_primary_at_once_and_only_the_host_changes() {
     let (_cluster, _old, new, standby) = fail_over();
@@ -122,7 +118,7 @@ fn what_is_right_already_is_not_written_again() {
     told_of_promotion(&standby, "srv2").run().expect_code(0);
     let (written, reloads) = (
         || fs::metadata(standby.data.join("postgresql.auto.conf")).unwrap().modified().unwrap(),
-        || server_log(&standby).matches("SIGHUP").count(),
+        || standby.server_log().matches("SIGHUP").count(),
     );
     let before = (written(), reloads());
     let answer = told_of_promotion(&standby, "srv2").run().expect_code(0);
@@ -309,7 +305,7 @@ fn a_role_that_may_not_set_it_is_told_once_with_the_cure() {
         assert_eq!(answer.logged("ALTER SYSTEM on parameter primary_conninfo"), expected, "{answer:?}");
     }
     assert_eq!(setting(&standby), conninfo("srv3", host(&old)));
-    assert!(!server_log(&standby).to_lowercase().contains("alter system set"));
+    assert!(!standby.server_log().to_lowercase().contains("alter system set"));
     if server_may_grant {
         told_of_promotion(&standby, "srv2").parameter("pguser", "granted").run().expect_code(0);
         assert_eq!(setting(&standby), conninfo("srv3", host(&second)));
@@ -342,7 +338,7 @@ fn a_password_is_in_no_log_of_the_agent_no_argument_and_no_statement_that_the_se
     assert_eq!(setting(&standby), text(host(&new)));
     assert_eq!(answer.logged("move the secret to a password file"), 1, "{answer:?}");
     assert!(!format!("{answer:?} {:?}", cluster.attributes.take_calls()).contains("s3"), "{answer:?}");
-    let log = server_log(&standby);
+    let log = standby.server_log();
     assert!(log.contains("set log_statement = none") && !log.to_lowercase().contains("alter system"), "{log}");
     // The reason for the warning: this the server logs by itself.
     assert!(log.contains("parameter \"primary_conninfo\" changed to"), "{log}");

@@ -62,6 +62,19 @@ fn default_locks() -> u32 {
 }
 
 #[test]
+fn a_monitor_adds_nothing_to_the_servers_log_while_the_included_file_is_missing() {
+    let node = Cluster::new().node("srv1");
+    include(&node);
+    // Or the first monitor would set it, and the server rightly logs that reload.
+    add_line(&node, "wal_keep_size = 1GB");
+    node.run_as_primary();
+    let before = node.server_log();
+    assert!(before.contains("skipping missing configuration file"), "{before}");
+    monitor(&node).run().expect_code(8);
+    assert_eq!(node.server_log(), before);
+}
+
+#[test]
 fn settings_are_applied_by_a_reload_by_a_monitor_alone_and_by_a_start() {
     let node = started();
     include(&node);

@@ -256,6 +256,10 @@ impl Node {
         Lsn(at.saturating_add_signed(bytes)).to_string()
     }
 
+    pub(crate) fn server_log(&self) -> String {
+        fs::read_to_string(self.data.with_file_name("server.log")).unwrap()
+    }
+
     /// How many checkpoints have been requested.
     pub(crate) fn requested_checkpoints(&self) -> String {
         self.sql(match major_version() {
