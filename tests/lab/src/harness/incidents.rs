@@ -187,6 +187,8 @@ fn fencings(log: &str, node: &str) -> usize {
     for line in log.lines() {
         let Some((before, answer)) = line.split_once(&format!(" {node}: ")) else { continue };
         match before.rsplit(' ').next().unwrap_or_default() {
+            // Such an order may be logged before the reboot that has given the node its power.
+            "on" | "on-without-services" | "fence-on" if answer == "ok on already" => {}
             "on" | "on-without-services" | "fence-on" => is_fenced_and_off = false,
             "fence-reboot" | "fence-off" | "sbd-reboot" | "sbd-power-off" | "sbd-watchdog" => {
                 count += usize::from(!is_fenced_and_off);
@@ -232,5 +234,11 @@ mod tests {
         let log = "1 off srv1: ok off\n2 fence-reboot srv1: ok stays off\n3 fence-reboot srv1: ok stays off\n\
                    4 on srv1: ok on\n5 sbd-watchdog srv1: off, and boots soon\n6 fence-reboot srv10: ok on\n";
         assert_eq!(["srv1", "srv10", "srv2"].map(|node| fencings(log, node)), [2, 1, 0]);
+    }
+
+    #[test]
+    fn an_order_that_has_booted_nothing_adds_no_fencing() {
+        let log = "1 fence-off srv1: ok off\n2 on srv1: ok on already\n3 fence-reboot srv1: ok on\n";
+        assert_eq!(fencings(log, "srv1"), 1);
     }
 }

@@ -86,11 +86,12 @@ impl Board {
     pub(super) fn on(&self, name: &str, services: bool) -> Result<String> {
         let node = self.plan.node(name)?;
         let mut outlet = self.outlet(name)?;
-        if !outlet.has_power() {
-            power_cut::ensure_mounted(name, self.plan.disks)?;
-            outlet.boot = Some(boot(node, services)?);
-            outlet.switched += 1;
+        if outlet.has_power() {
+            return Ok("on already".to_owned());
         }
+        power_cut::ensure_mounted(name, self.plan.disks)?;
+        outlet.boot = Some(boot(node, services)?);
+        outlet.switched += 1;
         Ok("on".to_owned())
     }
 
