@@ -375,12 +375,12 @@ fn kill(pid: u32) {
     }
 }
 
-/// PostgreSQL's programs follow an error with details and hints. Others end with it.
+/// PostgreSQL's programs and pgBackRest follow an error with details and hints. Others end with it.
 fn cause(stderr: &str) -> String {
     server_log::failure(stderr).unwrap_or_else(|| {
         // getopt(3) names the server by its whole path.
-        let is_error =
-            |line: &&str| line.contains(": error: ") || line.starts_with("postgres: ") || line.contains("/postgres: ");
+        let is_of_server = |line: &str| line.starts_with("postgres: ") || line.contains("/postgres: ");
+        let is_error = |line: &&str| line.contains(": error: ") || line.contains("ERROR: ") || is_of_server(line);
         let error = stderr.lines().find(is_error);
         let line = error.or_else(|| stderr.lines().rfind(|line| !line.trim().is_empty()));
         line.unwrap_or("no message").trim().chars().take(300).collect()
@@ -459,6 +459,13 @@ mod tests {
         let error = Program::new("ls").arg("/does/not/exist").run(soon()).unwrap_err();
         assert!(error.to_string().contains("No such file"), "{error}");
         assert!(matches!(Program::new("/does/not/exist").run(soon()), Err(ProgramError::Start { .. })));
+    }
+
+    #[test]
+    fn the_cause_of_pgbackrests_failure_is_its_error() {
+        let error = "ERROR: [055]: unable to load info file '/repo/backup/main/backup.info'";
+        let said = format!("WARN: repo1 is slow\n{error}\n       HINT: has a stanza-create been performed?\n");
+        assert_eq!(cause(&said), error);
     }
 
     #[test]
