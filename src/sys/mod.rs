@@ -3,6 +3,7 @@
 mod apart;
 mod atomic;
 pub(crate) mod calendar;
+mod captured;
 mod cgroup;
 mod clock;
 mod debug;

@@ -17,6 +17,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::{chdir, getpid, getsid, setsid};
 
+use super::captured::Captured;
 use super::clock::Deadline;
 use super::debug::{self, Timing};
 use super::identity::Owner;
@@ -181,6 +182,19 @@ impl Program {
     /// When it cannot be started, or has not ended at the deadline.
     pub fn output(&self, deadline: Deadline) -> Result<Output, ProgramError> {
         self.spawn()?.wait(deadline)
+    }
+
+    /// Like [`Program::run`], for a program whose children may outlive it. They would keep a pipe open, so the output
+    /// goes to files in memory.
+    pub(crate) fn run_leaving_children(&self, deadline: Deadline) -> Result<String, ProgramError> {
+        let mut command = self.command();
+        let captured = Captured::of(&mut command).map_err(|cause| self.not_started(cause))?;
+        let collect = move |mut child: Child| {
+            let status = child.wait()?;
+            let [stdout, stderr] = captured.texts()?;
+            Ok(Output { status, stdout, stderr })
+        };
+        self.watched(&mut command, collect)?.finish(deadline)
     }
 
     /// Runs the program to its end, or kills it as soon as its standard error contains these words. Its standard output
@@ -466,6 +480,14 @@ mod tests {
         let error = "ERROR: [055]: unable to load info file '/repo/backup/main/backup.info'";
         let said = format!("WARN: repo1 is slow\n{error}\n       HINT: has a stanza-create been performed?\n");
         assert_eq!(cause(&said), error);
+    }
+
+    #[test]
+    fn a_child_that_outlives_a_program_is_not_waited_for() {
+        let script = Program::new("sh").args(["-c", "echo delivered; sleep 30 &"]);
+        assert_eq!(script.run_leaving_children(Deadline::after(Duration::from_secs(20))).unwrap(), "delivered\n");
+        let failed = Program::new("sh").args(["-c", "echo no such file >&2; exit 1"]).run_leaving_children(soon());
+        assert!(failed.unwrap_err().to_string().starts_with("no such file"));
     }
 
     #[test]

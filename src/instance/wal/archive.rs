@@ -22,7 +22,7 @@ const RESTORED: &str = "pg_wal/RECOVERYXLOG";
 const READ_SETTING: Duration = Duration::from_secs(60);
 
 /// Runs a configured command in the data directory, as the server would, for at most `longest` seconds. `timeout` also
-/// terminates its children.
+/// terminates its children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.
 pub(super) fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: &str) -> Program {
     let shell =
         environment::as_server(instance, Program::new("timeout").owned_by(owner)).args(["--kill-after=10", longest]);
@@ -61,7 +61,10 @@ pub(crate) fn look_up(instance: &Instance, name: &str, size: u64, deadline: Dead
     // `timeout` takes 0 for no limit.
     let seconds = format!("{:.2}", deadline.remaining().as_secs_f64().max(0.01));
     let limit = Deadline::after(deadline.remaining() + Duration::from_millis(500));
-    match as_server_would(instance, &owner, &command, &seconds).run(limit).map(|said| said.trim().parse::<u64>()) {
+    match as_server_would(instance, &owner, &command, &seconds)
+        .run_leaving_children(limit)
+        .map(|said| said.trim().parse::<u64>())
+    {
         Ok(Ok(bytes)) if bytes < size => Found::Incomplete,
         Ok(Ok(_)) => Found::Whole,
         Ok(Err(_)) => Found::Nothing,
@@ -76,7 +79,7 @@ pub(crate) fn try_restore_command(instance: &Instance, deadline: Deadline) -> Op
     let command = settings::read_one(instance, "restore_command", deadline).filter(|command| !command.is_empty())?;
     let command = archive_command_for(&command.replace("%r", NAME), "pg_wal/pgbaton-try", NAME);
     let command = format!("(\n{command}\n) >/dev/null 2>&1; echo $?; rm -f pg_wal/pgbaton-try");
-    let said = as_server_would(instance, &instance.owner().ok()?, &command, "1").run(deadline).ok()?;
+    let said = as_server_would(instance, &instance.owner().ok()?, &command, "1").run_leaving_children(deadline).ok()?;
     said.trim().parse().ok()
 }
 
@@ -98,7 +101,7 @@ fn restore(
     let seconds = longest.as_secs().to_string();
     // A process that reads a hung volume may ignore all signals.
     let limit = Deadline::after(longest + Duration::from_secs(1));
-    let restored = as_server_would(instance, owner, &command, &seconds).run(limit);
+    let restored = as_server_would(instance, owner, &command, &seconds).run_leaving_children(limit);
     if let Err(error @ ProgramError::Timeout(_)) = &restored {
         log::warn!("restore_command did not deliver {name}: {error}");
     }

@@ -142,7 +142,8 @@ pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result
 fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Result<(), String> {
     let owner = instance.owner().map_err(|e| e.to_string())?;
     let command = archive_command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
-    let failure = match as_server_would(instance, &owner, &command, LONGEST).run(Deadline::after(DAY)) {
+    let failure = match as_server_would(instance, &owner, &command, LONGEST).run_leaving_children(Deadline::after(DAY))
+    {
         Ok(_) => None,
         Err(ProgramError::Failed { status, message, .. }) => {
             Some(format!("archive_command fails with {name} ({status}): {message}"))
