@@ -1,11 +1,12 @@
 //! The local PostgreSQL: facts read from it, orders given to it. It knows nothing of the cluster.
 //!
 //! The modules are layers, and each uses only those before it: [`files`], [`process`], [`wal`], [`server`],
-//! `directories`, [`rejoin`], [`position`]. `restore` and `upgrade` stand beside the rejoin, whose worker fills their
+//! `archive`, `directories`, [`rejoin`], [`position`]. `restore` and `upgrade` stand beside the rejoin, whose worker fills their
 //! standbys. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
 
 pub(crate) mod address;
 pub(crate) mod admission;
+pub(crate) mod archive;
 pub mod checkup;
 pub(crate) mod directories;
 pub mod files;

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::instance::archive::backlog;
 use crate::instance::files::{usage, validity};
 use crate::instance::process::progress;
 use crate::instance::server::forewarning::{self, Configured};
 use crate::instance::server::upstream;
-use crate::instance::wal::backlog;
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::loaded_certificate::CertificateMemory;
 use crate::policy::warnings::{

@@ -6,7 +6,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::time_since;
 use crate::cluster::reports::warnings;
 use crate::instance::Session;
-use crate::instance::wal::archive_status::Wal;
+use crate::instance::archive::status::Wal;
 use crate::policy::warnings::{Report, judge};
 use crate::survey::forewarning;
 use crate::sys::{Deadline, ms_since_boot, now};

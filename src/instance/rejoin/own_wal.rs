@@ -12,12 +12,12 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use super::shape;
+use crate::instance::archive::unarchived;
 use crate::instance::directories::keep_aside::{add_own_files, remove_own_files};
 use crate::instance::directories::{own_files, tree};
 use crate::instance::files::io::{beside, in_place_of, sync_directory, sync_parent};
 use crate::instance::files::volume::require_space_beside;
 use crate::instance::wal::segments::{is_written, parse_segment_name};
-use crate::instance::wal::unarchived;
 use crate::types::{History, Lsn, Timeline};
 
 /// What the recovery has overwritten is kept below this name.

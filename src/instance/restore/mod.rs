@@ -17,6 +17,7 @@ pub(crate) use server::Recovered;
 use server::{Server, soon};
 
 use crate::instance::Instance;
+use crate::instance::archive::{self, unarchived};
 use crate::instance::directories::lock::{self, Lock};
 use crate::instance::directories::paths::{is_there, resolve};
 use crate::instance::directories::{obstacles, outside, restored, tablespaces, tree};
@@ -25,7 +26,6 @@ use crate::instance::process::{processes, shell};
 use crate::instance::rejoin::supervisor::{Rejoining, rejoining, start_archiving};
 use crate::instance::rejoin::{from_backup, source};
 use crate::instance::server::connect;
-use crate::instance::wal::{archive, unarchived};
 use crate::policy::restore::{Target, backup_time, expanded, unusable};
 use crate::sys::{Deadline, Pace, interruptions, now};
 use crate::types::{Conninfo, Failure, Lsn, NodeName, Record, Timeline};

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use super::files::{State as RestoreState, Wish};
+use crate::instance::archive;
 use crate::instance::directories::lock::Lock;
 use crate::instance::files::io::{beside, mode_for, read_small, remove_file, replace};
 use crate::instance::files::signal_file::has_recovery_signal;
 use crate::instance::files::{as_owner, control, data_directory, settings};
 use crate::instance::process::{launch, processes, shutdown};
 use crate::instance::server::{connect, loaded, observe};
-use crate::instance::wal::{archive, history_files, timelines};
+use crate::instance::wal::{history_files, timelines};
 use crate::instance::{Instance, Session};
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::restore::{Target, in_label, is_on_history, start_of, with_old_wal};

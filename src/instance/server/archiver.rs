@@ -2,7 +2,7 @@
 
 use super::error::SqlError;
 use super::session::Session;
-use crate::instance::wal::archive_status;
+use crate::instance::archive::status;
 use crate::instance::wal::history_files::number_of;
 use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::duplicates::{Attempt, Outcome};
@@ -75,7 +75,7 @@ pub(crate) fn last_attempt(session: &Session, segment: u64, deadline: Deadline) 
                from pg_stat_archiver";
     let Some(row) = session.row(sql, deadline)? else { return Ok(None) };
     let outcome = match row.text("failed") {
-        Some(name) => archive_status::parse(name, segment).map_or(Outcome::FailedOtherwise, Outcome::FailedWith),
+        Some(name) => status::parse(name, segment).map_or(Outcome::FailedOtherwise, Outcome::FailedWith),
         None => Outcome::Archived,
     };
     Ok(row.get("at_ms").map(|at_ms| Attempt { outcome, at_ms }))

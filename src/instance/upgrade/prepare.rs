@@ -13,6 +13,7 @@ use super::marker::{Upgrade, as_owner, at, in_tablespaces, is_new_directory, wit
 use super::plans;
 use super::programs::Programs;
 use crate::instance::Instance;
+use crate::instance::archive;
 use crate::instance::directories::paths::{is_there, resolve};
 use crate::instance::directories::{obstacles, outside, tablespaces, tree};
 use crate::instance::files::io::sync_parent;
@@ -20,7 +21,7 @@ use crate::instance::files::{control, data_directory, layout, settings, volume};
 use crate::instance::installation::{self, Paths};
 use crate::instance::rejoin::supervisor::{Rejoining, rejoining};
 use crate::instance::restore;
-use crate::instance::wal::{archive, timelines};
+use crate::instance::wal::timelines;
 use crate::policy::upgrade::checks::{self, Database};
 use crate::policy::upgrade::plan::{Layout, Method, Plan, sibling, successor};
 use crate::policy::upgrade::progress::Phase;

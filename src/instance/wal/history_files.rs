@@ -100,7 +100,7 @@ pub fn leave_history_to_archive(instance: &Instance, number: u32, deadline: Dead
     rename_status(instance, &Timeline(number).history_file(), "aside", "done", deadline)
 }
 
-pub(super) fn rename_status(
+pub(in crate::instance) fn rename_status(
     instance: &Instance,
     name: &str,
     from: &str,
@@ -125,7 +125,7 @@ fn history_file(wal: &Path, name: &str, number: u32) -> HistoryFile {
 }
 
 /// Whether a history file is a placeholder, possibly half-written.
-pub(super) fn is_placeholder(path: &Path) -> bool {
+pub(in crate::instance) fn is_placeholder(path: &Path) -> bool {
     read_small(path).is_ok_and(|text| TEXT.starts_with(&text))
 }
 

@@ -1,8 +1,5 @@
 //! The WAL on disk.
 
-pub mod archive;
-pub(crate) mod archive_status;
-pub(crate) mod backlog;
 pub(crate) mod commits;
 pub mod end;
 pub mod first_segment;
@@ -13,11 +10,12 @@ pub mod records;
 pub mod segments;
 pub mod timelines;
 pub(crate) mod torn_record;
-pub mod unarchived;
 
 // The paths of earlier releases.
 #[doc(hidden)]
-pub use self::{archive as partial, history_files as misleading, records as page, records as crc32c};
+pub use self::{history_files as misleading, records as page, records as crc32c};
+#[doc(hidden)]
+pub use super::archive::{commands as archive, commands as partial, unarchived};
 #[doc(hidden)]
 pub mod placeholder {
     pub use crate::instance::wal::history_files::{

@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::types::{Lsn, Timeline};
 
 /// The names in a directory of WAL files, in no order. An entry that cannot be read is left out.
-pub(super) fn file_names(directory: &Path) -> io::Result<Vec<String>> {
+pub(in crate::instance) fn file_names(directory: &Path) -> io::Result<Vec<String>> {
     let entries = fs::read_dir(directory)?.collect::<io::Result<Vec<_>>>()?;
     Ok(entries.iter().filter_map(|entry| entry.file_name().into_string().ok()).collect())
 }
@@ -18,7 +18,7 @@ pub(super) fn segments_in(pg_wal: &Path, segment_size: u64) -> impl Iterator<Ite
 }
 
 /// The name of the segment that holds the record which begins at `begin`.
-pub(super) fn segment_name(timeline: Timeline, begin: Lsn, segment_size: u64) -> Option<String> {
+pub(in crate::instance) fn segment_name(timeline: Timeline, begin: Lsn, segment_size: u64) -> Option<String> {
     name_of_segment(timeline, begin.0.checked_div(segment_size)?, segment_size)
 }
 

@@ -1,9 +1,9 @@
 //! Gets the archiver past files that another node has archived; see [`crate::policy::archive::duplicates`].
 
 use super::round::{PAUSE_MS, Round};
+use crate::instance::archive;
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
-use crate::instance::wal::archive;
 use crate::policy::archive::duplicates::{Found, Mark, Outcome, Step, Waiting, after_look_up, newest_skipped, next};
 use crate::policy::archive::extent::WalFile;
 use crate::sys::ms_since_boot;

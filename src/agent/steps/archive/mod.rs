@@ -11,7 +11,7 @@ pub(crate) use primary::begin_handing_over;
 use round::Round;
 
 use crate::agent::context::Context;
-use crate::instance::wal::archive_status::Wal;
+use crate::instance::archive::status::Wal;
 use crate::instance::{Following, Session};
 use crate::policy::archive::ArchiveMode;
 use crate::types::Failure;

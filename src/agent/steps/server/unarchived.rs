@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use crate::agent::context::Context;
 use crate::instance::Session;
+use crate::instance::archive::unarchived;
 use crate::instance::files::{control, settings};
 use crate::instance::rejoin::supervisor;
 use crate::instance::server::archiver;
-use crate::instance::wal::unarchived;
 use crate::policy::rejoin::archive::{UnarchivedStep, unarchived_step};
 use crate::types::{Failure, Role};
 

@@ -8,6 +8,7 @@ use std::{fmt, fs};
 
 use super::context::{LONG, Rewind, SHORT, unreadable_history};
 use super::program::Plan;
+use crate::instance::archive;
 use crate::instance::checkup::rewind_rights;
 use crate::instance::directories::obstacles::{foreign_in_wal, is_cache};
 use crate::instance::directories::paths::names;
@@ -17,7 +18,7 @@ use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::own_wal;
 use crate::instance::wal::segments::{name_of_segment, parse_segment_name};
 use crate::instance::wal::timelines::read_history_by;
-use crate::instance::wal::{archive, gap, reach};
+use crate::instance::wal::{gap, reach};
 use crate::policy::rejoin::attempt::{RewindError, first_gap};
 use crate::policy::rejoin::refusal::StartRefusal::AnotherCluster;
 use crate::policy::rejoin::rewind_failure::judge_query;

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use super::common_wal;
 use super::context::{LONG, Rewind, SHORT};
+use crate::instance::archive::unarchived;
 use crate::instance::directories::keep_aside::take_away_of_source;
 use crate::instance::directories::paths::links;
 use crate::instance::files::{data_directory, settings};
 use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::own_wal;
 use crate::instance::rejoin::target_archive::{self, TemporaryConfig};
-use crate::instance::wal::unarchived;
 use crate::policy::rejoin::attempt::RewindError;
 use crate::policy::rejoin::rewind_failure::{PgRewindFailure, of_search_for_checkpoint};
 use crate::sys::{Deadline, Output, Pace, Program, ProgramError, sync_filesystem_of, sync_reports_errors};

@@ -13,10 +13,8 @@ use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::archive::{as_server_would, look_up};
-use super::archive_status::{self, Files, Wal};
-use super::history_files::is_placeholder;
-use super::segments::{file_names, is_written, parse_segment_name};
+use super::commands::{as_server_would, look_up};
+use super::status::{self as archive_status, Files, Wal};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::{
@@ -24,6 +22,8 @@ use crate::instance::files::io::{
 };
 use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
+use crate::instance::wal::history_files::is_placeholder;
+use crate::instance::wal::segments::{file_names, is_written, parse_segment_name};
 use crate::policy::archive::duplicates::Found;
 use crate::policy::archive::extent::WalFile;
 use crate::policy::rejoin::archive::archive_command_for;

@@ -9,11 +9,11 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::history_files::{is_placeholder, number_of};
-use super::segments::{file_names, is_written, name_of_segment, parse_segment_name};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::{create_new, mode_for, read_small, remove_file, replace, sync_directory};
+use crate::instance::wal::history_files::{is_placeholder, number_of};
+use crate::instance::wal::segments::{file_names, is_written, name_of_segment, parse_segment_name};
 use crate::policy::archive::duplicates::{Mark, Waiting};
 use crate::policy::archive::extent::{Extent, WalFile};
 use crate::sys::Deadline;

@@ -4,12 +4,12 @@
 use std::fs;
 use std::time::Duration;
 
-use super::history_files;
-use super::segments::segment_name;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::AsOwnerError;
 use crate::instance::files::{control, settings};
 use crate::instance::process::environment;
+use crate::instance::wal::history_files;
+use crate::instance::wal::segments::segment_name;
 use crate::policy::archive::duplicates::Found;
 use crate::policy::rejoin::archive::archive_command_for;
 use crate::sys::{Deadline, Owner, Program, ProgramError};
