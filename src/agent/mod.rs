@@ -18,7 +18,7 @@ use std::time::Duration;
 use crate::instance::process::mandate;
 use crate::instance::rejoin::worker;
 use crate::instance::upgrade::marker::awaits_database;
-use crate::instance::{Instance, reconnection};
+use crate::instance::{Instance, archive, reconnection};
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::policy::rejoin::discard::Disposal;
 use crate::sys::Timing;
@@ -113,13 +113,17 @@ pub fn patience(environment: &Environment) -> Duration {
     timeout.saturating_sub(reserve(timeout) / 4).max(Duration::from_secs(1))
 }
 
-/// Runs the rewind or clone described by the marker. This is the worker, a separate process.
+/// Runs the rewind or clone described by the marker, or has the WAL that is set aside archived. This is the worker, a separate process.
 ///
 /// # Errors
 /// When the rejoin does not complete.
 pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
     let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, "rejoin");
+    if let Some(orders) = environment.get(archive::worker::ORDERS) {
+        archive::worker::work(&Instance::new(&request.parameters, &request.resource), orders);
+        return Ok(());
+    }
     let discards = environment.get(worker::DISCARD) == Some(ticket.to_string().as_str());
     let wish = if discards { Disposal::Discard } else { Disposal::KeepAside };
     worker::work_with(&request.parameters, &request.resource, ticket, wish)

@@ -9,10 +9,9 @@ use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::primary::{origin, promotion_history, scoring};
 use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
-use super::steps::server::{recovery, takeover, unarchived};
+use super::steps::server::{recovery, takeover};
 use super::steps::{
-    archive, archiving, clients, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync,
-    warnings,
+    archive, clients, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
 };
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
@@ -192,12 +191,9 @@ fn look_after_primary(cx: &Context, session: &Session) -> Result<Option<Conditio
     let condition = sync::upkeep::look_after(cx, session, condition);
     let published = cx.notes.load().published.timeline;
     candidacy::note_here(cx, Role::Primary, published.map(Timeline));
-    unarchived::look_after(cx, session, Role::Primary, false);
     archive::look_after_primary(cx, session);
     slots::maintain(cx, Role::Primary, session);
     promotion_history::add_wait_for_address(cx);
-    archiving::archive_past_partial(cx, session);
-    archiving::archive_placeholders(cx, session);
     report::list_kept(cx);
     Ok(site::guard::two_writers(cx).or(condition))
 }
@@ -216,6 +212,5 @@ fn look_after_standby(cx: &Context, session: &Session) -> Option<Condition> {
     let condition = standby::look_after(cx, session);
     slots::maintain(cx, Role::Standby, session);
     slots::copies::publish(cx, session);
-    archiving::archive_past_partial(cx, session);
     condition
 }

@@ -4,6 +4,7 @@
 //! versions.
 
 pub(crate) mod address;
+pub(crate) mod archive;
 pub mod attributes;
 pub mod ballots;
 pub(crate) mod booth;

@@ -10,17 +10,12 @@
 //! # The oldest WAL
 //!
 //! The oldest WAL that the primary still has: the private attribute `pgbaton-<resource>-oldest`.
-//!
-//! # What is archived
-//!
-//! The private attribute `pgbaton_archived-<resource>`. A demoted primary leaves its own for its successor to read.
 
 use std::fmt;
 use std::str::FromStr;
 
-use super::table::{ARCHIVED, HOLD, OLDEST};
+use super::table::{HOLD, OLDEST};
 use super::{Cluster, ClusterError, attributes, formats};
-use crate::policy::archive::extent::Extent;
 use crate::sys::{Deadline, Running};
 use crate::types::{Hold, Lsn, NodeName};
 
@@ -90,14 +85,4 @@ pub fn read_oldest(cluster: &Cluster, primary: &NodeName, deadline: Deadline) ->
 /// When the tool cannot be started.
 pub fn begin_publishing_oldest(cluster: &Cluster, oldest: Option<&str>) -> Result<Running, ClusterError> {
     attributes::begin_setting_text(cluster, &OLDEST, oldest, None)
-}
-
-/// What each node has published of the archive.
-pub(crate) fn read_extents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Extent)>, ClusterError> {
-    attributes::values(cluster, &ARCHIVED, deadline)
-}
-
-/// Starts publishing what the archive has. `None` withdraws that.
-pub(crate) fn begin_publishing_extent(cluster: &Cluster, extent: Option<&Extent>) -> Result<Running, ClusterError> {
-    attributes::begin_setting(cluster, &ARCHIVED, extent, None)
 }

@@ -1,7 +1,9 @@
 //! Public items of earlier releases that the crate no longer uses. Each is an adapter to the crate-private code that has
 //! replaced it, and is re-exported under its old path. Nothing else in the crate may call into this module.
 
+pub(crate) mod archive;
 pub(crate) mod findings;
 pub(crate) mod orders;
+pub mod placeholders;
 pub(crate) mod rejoin;
 pub(crate) mod states;

@@ -28,7 +28,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 /// Starts the process, for the promotion that has created this timeline.
 pub(crate) fn begin(instance: &Instance, resource: &str, new: Timeline) -> Result<(), LaunchError> {
     let role = ("OCF_RESKEY_pguser", instance.parameters.pguser.as_str());
-    launch::spawn_itself(instance, resource, &["reconnect", &new.to_string()], Some(role))
+    launch::spawn_itself(instance, resource, &["reconnect", &new.to_string()], &[role])
 }
 
 /// The work of that process. Its session fails if the server is stopped or promoted meanwhile.

@@ -6,6 +6,7 @@
 //! | Inodes | Less than a tenth, and less than 100,000, are free | The same |
 //! | Archive | The oldest file has waited 3 minutes, or 65 s if archiving fails | It has waited less than 30 s |
 //! | Gap | A new primary lacks WAL that was not archived | The archive has it, or a base backup follows |
+//! | Refused file | The archive refuses a file of an earlier timeline, and accepts others | It takes that file |
 //! | Slot | It is unused, and retains more than the server would keep anyway, or is that of a copy | It is used or gone |
 //! | Slot's `xmin` | It is unused, and older than half of `autovacuum_freeze_max_age` | The same |
 //! | Certificate, password | It ends within 14 days | It is renewed |
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::archive::refusal::{Kept, Unsent};
 use super::slots::view::Volume;
 use crate::types::{Moment, NodeName, SlotName};
 
@@ -42,11 +44,7 @@ pub(crate) struct ServerReadings {
     /// Whether this server archives, or has WAL that it must archive.
     pub archives: bool,
     pub backlog: Option<Backlog>,
-    pub gap: Option<ArchiveGap>,
-    /// A file that the archive refuses because it has a part of it.
-    pub incomplete: Option<String>,
-    /// A file that the archive has refused, and of which it may have only a part.
-    pub unverified: Option<String>,
+    pub archive: ArchiveReadings,
     pub certificates: Vec<Certificate>,
     pub not_loaded: Option<NotLoaded>,
     pub unnamed: Option<Unnamed>,
@@ -159,7 +157,7 @@ pub(crate) enum ArchiveCause {
     Hangs,
     /// It finishes files, but fewer than the server writes.
     Slow,
-    /// The agent fails to archive what this node wrote as a primary.
+    /// Files of earlier timelines are set aside, and none has left for long.
     SetAside,
 }
 
@@ -168,6 +166,23 @@ pub(crate) enum ArchiveCause {
 pub(crate) struct ArchiveGap {
     pub first: String,
     pub last: String,
+}
+
+/// What the monitor knows of the WAL of earlier timelines.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ArchiveReadings {
+    pub gap: Option<ArchiveGap>,
+    pub unsent: Unsent,
+    /// The oldest segment that the primary has yet to archive, if this standby does not have it.
+    pub not_retained: Option<String>,
+}
+
+/// The primary cannot get the files that another node keeps for the archive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NotFetched {
+    pub node: String,
+    pub why: String,
 }
 
 /// What is known of the server's archiver.
@@ -282,10 +297,11 @@ pub(crate) enum Warning {
     LowSpace(Shortage),
     ArchiveBehind(Backlog),
     ArchiveGap(ArchiveGap),
-    /// With the name of the file.
+    /// These three have the name of a refused file; see [`Kept`].
     ArchivedInPart(String),
-    /// Likewise.
+    ArchiveRefuses(String),
     ArchivedUnverified(String),
+    ArchiveNotFetched(NotFetched),
     CertificateExpires(Certificate),
     CertificateNotLoaded(NotLoaded),
     CertificateLacksName(Unnamed),
@@ -378,18 +394,27 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     let was_behind = before.warnings.iter().any(|warning| matches!(warning, Warning::ArchiveBehind(_)));
     let mut warnings = Vec::new();
     warnings.extend(server.backlog.clone().filter(|it| is_behind(it, was_behind, now)).map(Warning::ArchiveBehind));
-    // Until the archiver is behind, another node may still be writing that file.
-    if !warnings.is_empty() {
-        warnings.extend(server.incomplete.clone().map(Warning::ArchivedInPart));
-    }
-    warnings.extend(server.unverified.clone().map(Warning::ArchivedUnverified));
-    warnings.extend(server.gap.clone().map(Warning::ArchiveGap));
+    warnings.extend(of_archive(&server.archive));
     warnings.extend(server.certificates.iter().filter(|it| is_near(it.ends)).cloned().map(Warning::CertificateExpires));
     warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));
     warnings.extend(server.unnamed.clone().map(Warning::CertificateLacksName));
     warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));
     warnings.extend(server.slots.iter().filter(|slot| slot.is_forgotten()).cloned().map(Warning::SlotRetains));
     warnings.extend(server.slots.iter().filter_map(SlotUse::old_xmin).map(Warning::SlotStopsVacuum));
+    warnings
+}
+
+fn of_archive(archive: &ArchiveReadings) -> Vec<Warning> {
+    let refused = archive.unsent.refused.clone().into_iter().map(|(name, why)| match why {
+        Kept::Different => Warning::ArchivedInPart(name),
+        Kept::NotDelivered => Warning::ArchiveRefuses(name),
+        Kept::Unverified => Warning::ArchivedUnverified(name),
+    });
+    let mut warnings: Vec<_> = refused.collect();
+    for (node, why) in archive.unsent.not_fetched.clone() {
+        warnings.push(Warning::ArchiveNotFetched(NotFetched { node, why }));
+    }
+    warnings.extend(archive.gap.clone().map(Warning::ArchiveGap));
     warnings
 }
 

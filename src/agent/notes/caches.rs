@@ -9,12 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::safety::Postmaster;
 use crate::policy::archive::ArchiveMode;
-use crate::policy::archive::extent::{Extent, WalFile};
 use crate::policy::loaded_certificate::CertificateMemory;
 use crate::policy::reachability::Unreached;
 use crate::policy::slots::keep_size::Limits;
 use crate::policy::standby_health::Progress;
-use crate::policy::warnings::ArchiveGap;
+use crate::policy::warnings::ArchiveReadings;
 use crate::sys::ms_since_boot;
 use crate::types::{Lsn, NodeName, Timeline};
 
@@ -239,21 +238,6 @@ pub(crate) struct ArchiveNote {
     pub since_ms: i64,
 }
 
-/// The placeholder history files of skipped timelines; for `archiving`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct PlaceholderNotes {
-    /// The timeline for whose promotion all placeholder history files that need archiving have been archived.
-    #[serde(rename = "planted_archived")]
-    pub archived: Option<u32>,
-    /// When the last placeholder was handed to the archiver.
-    #[serde(rename = "planted_since_ms")]
-    pub since_ms: Option<u64>,
-    /// The timeline whose placeholder the archive refused once while it accepted other files.
-    #[serde(rename = "planted_once_more")]
-    pub retried: Option<u32>,
-}
-
 /// What Pacemaker was told about this instance; for `report`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -406,26 +390,23 @@ pub(crate) struct ArchivingNotes {
     pub due_ms: u64,
     /// The timeline on which this primary has taken over its predecessor's WAL.
     pub inherited_on: Option<Timeline>,
-    pub published: Option<Extent>,
-    /// When `restore_command` is next asked for a refused file, after it has not delivered one.
-    pub refused_look_up_ms: u64,
-    /// A refused file of which the archive has only a part.
-    pub incomplete: Option<String>,
-    /// The newest file that was skipped although `restore_command` has not delivered it.
-    pub unverified: Option<WalFile>,
-    /// When that is next asked for it.
-    pub unverified_look_up_ms: u64,
-    pub gap: Option<ArchiveGap>,
-    /// When it is next asked for the first segment of that.
-    pub gap_look_up_ms: u64,
+    /// The text of the attribute; `None` if the cluster may have lost it.
+    pub published_extent: Option<String>,
+    /// When a worker may be started again.
+    pub worker_due_ms: u64,
+    /// When the primary next reads what the standbys offer.
+    pub offers_due_ms: u64,
+    /// The standbys that had files for it then.
+    pub offering: Vec<String>,
+    /// Whether this standby has published an offer.
+    pub has_offer: bool,
+    pub readings: ArchiveReadings,
     /// Since when this standby streams while no other node publishes an extent.
     pub unpublished_since_ms: Option<u64>,
     /// The oldest WAL that this standby retains for the archive.
     pub retained_from: Option<Lsn>,
     /// How much it has replayed since then, in bytes.
     pub retained: u64,
-    /// Up to where it has set copies of a gap's segments aside.
-    pub copied_until: Option<Lsn>,
 }
 
 /// The last sample of what may lead to an outage; for `warnings`.

@@ -73,8 +73,6 @@ pub(super) struct Notes {
     #[serde(flatten)]
     pub rejoin: caches::RejoinNotes,
     #[serde(flatten)]
-    pub placeholders: caches::PlaceholderNotes,
-    #[serde(flatten)]
     pub report: caches::ReportNotes,
     #[serde(flatten)]
     pub about: caches::AboutNotes,
@@ -123,7 +121,7 @@ impl Notes {
         self.warnings.due_ms = 0;
         self.clients.query_due_ms = 0;
         self.slots.published_copies = None;
-        (self.archiving.published, self.archiving.due_ms) = (None, 0);
+        (self.archiving.published_extent, self.archiving.due_ms) = (None, 0);
         (self.published.timeline, self.about.published) = (None, false);
         self.published.oldest = self.published.oldest.take().map(|_| String::new());
         (self.report.state_shown, self.slots.published) = (None, None);

@@ -1,7 +1,6 @@
 //! What the actions do, as functions by subject.
 
 pub(crate) mod archive;
-pub(crate) mod archiving;
 pub(crate) mod change;
 pub(crate) mod checks;
 pub(crate) mod clients;

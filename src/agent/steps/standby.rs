@@ -2,8 +2,8 @@
 
 use super::election::{candidacy, exclusion, final_position, lineage};
 use super::report::{self, CALL};
-use super::server::{overrides, unarchived};
-use super::{archive, archiving, rejoin, standby_health, sync};
+use super::server::overrides;
+use super::{archive, rejoin, standby_health, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
@@ -20,7 +20,6 @@ use crate::types::Role;
 pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
-    archiving::archive_past_placeholders(cx, session, following.fails_with_history);
     let (health, course) = standby_health::track(cx, session, &following);
     if let Health::Stalled(stall) = health {
         match standby_health::restart_if_due(cx, session, &following, stall) {
@@ -33,7 +32,6 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
     if streams {
         archive::look_after_standby(cx, session, &following);
     }
-    unarchived::look_after(cx, session, Role::Standby, streams);
     let mut condition = condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, course);
     if overrides::runs_without_archive(cx) {
         condition = condition.without_archive();

@@ -6,7 +6,6 @@ use crate::agent::context::Context;
 use crate::agent::notes::time_since;
 use crate::cluster::reports::warnings;
 use crate::instance::Session;
-use crate::instance::archive::status::Wal;
 use crate::policy::warnings::{Report, judge};
 use crate::survey::forewarning;
 use crate::sys::{Deadline, ms_since_boot, now};
@@ -35,10 +34,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let report = match forewarning::read(cx.instance(), session, &mut notes.certificates, deadline) {
         Ok(mut readings) => {
             if let Some(server) = &mut readings.server {
-                let archiving = cx.notes.load().archiving;
-                server.unverified =
-                    archiving.unverified.map(|file| Wal::of(cx.instance(), archiving.segment).name(file));
-                (server.gap, server.incomplete) = (archiving.gap, archiving.incomplete);
+                server.archive = cx.notes.load().archiving.readings;
             }
             judge(&readings, &published, now().into())
         }

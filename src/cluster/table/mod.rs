@@ -21,6 +21,7 @@ use row::{IfNewer, attributes};
 use values::InModule;
 
 use crate::policy::archive::extent::Extent;
+use crate::policy::archive::files::WalSet;
 use crate::policy::connections::Connections;
 use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
 use crate::policy::overview::drain::Drain;
@@ -124,6 +125,13 @@ attributes! {
     /// What the archive has.
     ARCHIVED: Extent {
         name: Around("pgbaton_archived-", ""),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+    }
+
+    /// The files that a standby has for the archive, and that the primary lacks.
+    UNARCHIVED: WalSet {
+        name: Around("pgbaton_unarchived-", ""),
         place: Private,
         if_newer: IgnoredWithWarning,
     }

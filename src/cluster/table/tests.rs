@@ -118,9 +118,13 @@ impl Released {
         self.texts(&CONNECTIONS, "pgbaton-pgsql-connections", Private, &[connections]);
         self.texts(&RING, "pgbaton-pgsql-ring", Private, &["86400123"]);
         self.texts(&HOLD, "pgbaton-pgsql-hold", Private, &["none", "srv2=0/5000000 srv3=-"]);
-        let extents =
-            ["1 0/2000000 3 5A/1F000000 -", "1 0/9000000 3 0/A000000 0/5000000", "1 0/0 2 0/9000000 - 0/5000000"];
+        let extents = [
+            "1 0/2000000 3 5A/1F000000 -",
+            "1 0/9000000 3 0/A000000 0/5000000",
+            "1 0/2000000 1 0/5000000 - - 1 0/7000000 0/2000000 archived=0/2000000-0/5000000 waiting=0/5000000-0/7000000",
+        ];
         self.texts(&ARCHIVED, "pgbaton_archived-pgsql", Private, &extents);
+        self.texts(&UNARCHIVED, "pgbaton_unarchived-pgsql", Private, &["3-4,0/5000000-0/9000000"]);
         self.texts(&SLOT_COPIES, "pgbaton_slots-pgsql", Private, &["2"]);
         self.texts(&OLDEST, "pgbaton-pgsql-oldest", Private, &["5A/1F000000"]);
         self.texts(&HEARD, "pgbaton-pgsql-heard", Private, &[heard]);

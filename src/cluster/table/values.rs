@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::row::Codec;
 use crate::policy::archive::extent::Extent;
+use crate::policy::archive::files::WalSet;
 use crate::types::{Ballot, History, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
 
 macro_rules! as_displayed {
@@ -21,7 +22,7 @@ macro_rules! as_displayed {
     )*};
 }
 
-as_displayed!(Ballot, Extent, History, Hold, Lsn, Record, Score, String, Timeline, u32);
+as_displayed!(Ballot, Extent, History, Hold, Lsn, Record, Score, String, Timeline, WalSet, u32);
 
 impl Codec for NodeOrder {
     fn parse(text: &str) -> Option<Self> {

@@ -5,7 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use super::unarchived::{ASIDE, ready};
+use super::status::{Wal, parse};
+use super::unarchived::{self, ASIDE, FAILURE, ready};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::read_small;
@@ -20,28 +21,45 @@ pub(crate) fn read(
     deadline: Deadline,
 ) -> Result<Option<Backlog>, AsOwnerError> {
     let (data, own_log) = (instance.data_directory().to_owned(), instance.log_file().to_owned());
+    let wal = Wal::of(instance, segment);
     let work = move || {
         let (pg_wal, aside) = (data.join("pg_wal"), data.join("pg_wal").join(ASIDE));
-        let set_aside = ready(&aside).unwrap_or_default();
+        let set_aside = overdue_aside(&wal, cause.is_some())?;
         let waiting = if cause.is_some() { ready(&pg_wal)? } else { Vec::new() };
         let files = (waiting.len() + set_aside.len()) as u64;
         let backlog = |oldest: &String, since, cause, log: PathBuf| {
             let log = log.to_string_lossy().into_owned();
             Backlog { files, bytes: files * segment, oldest: oldest.clone(), since, cause, log }
         };
-        // The files that are set aside are older than any other. Their status files are written at each failure, but
-        // their directory only when one is archived.
-        if let (Some(oldest), Ok(since)) = (set_aside.iter().min(), modified(&aside.join("archive_status"))) {
-            // There is none before the first attempt, for which the standby must stream.
-            let failure = Some(aside.join("failure.txt")).filter(|file| file.exists());
-            return Ok(Some(backlog(oldest, since, ArchiveCause::SetAside, failure.unwrap_or_default())));
+        // An archiver that is stuck explains why the files that are set aside wait too.
+        let is_stuck = matches!(cause, Some(ArchiveCause::NoCommand | ArchiveCause::Fails | ArchiveCause::Hangs));
+        let mut found = Vec::new();
+        // If the status file is gone, the archiver has just finished it.
+        let status_since = |name: &String| modified(&pg_wal.join(format!("archive_status/{name}.ready"))).ok();
+        if let (Some(oldest), Some(cause)) = (waiting.first(), cause) {
+            let log = collected_log(&data).unwrap_or(own_log);
+            found.extend(status_since(oldest).map(|since| backlog(oldest, since, cause, log)));
         }
-        let (Some(oldest), Some(cause)) = (waiting.iter().min(), cause) else { return Ok(None) };
-        // If it is gone, the archiver has just finished it.
-        let Ok(since) = modified(&pg_wal.join(format!("archive_status/{oldest}.ready"))) else { return Ok(None) };
-        Ok(Some(backlog(oldest, since, cause, collected_log(&data).unwrap_or(own_log))))
+        // That directory changes whenever a file is offered or forgotten.
+        if let (Some(oldest), Ok(since)) = (set_aside.first(), modified(&aside.join("archive_status"))) {
+            let failure = Some(aside.join(FAILURE)).filter(|file| file.exists());
+            found.push(backlog(oldest, since, ArchiveCause::SetAside, failure.unwrap_or_default()));
+        }
+        Ok(if is_stuck { found.into_iter().next() } else { found.into_iter().min_by_key(|backlog| backlog.since) })
     };
     as_owner::run(instance, work, deadline)
+}
+
+/// The files that are set aside, but for those that have a warning of their own, or that the primary answers for.
+fn overdue_aside(wal: &Wal, has_archiver: bool) -> io::Result<Vec<String>> {
+    let mut names = unarchived::aside(&wal.pg_wal)?;
+    if has_archiver {
+        let refused = wal.unsent().refused;
+        names.retain(|name| !refused.contains_key(name));
+    } else if let Some(extent) = wal.extent()? {
+        names.retain(|name| parse(name, wal.segment).is_none_or(|file| !extent.waiting.has(file)));
+    }
+    Ok(names)
 }
 
 fn modified(path: &Path) -> io::Result<u64> {

@@ -1,25 +1,31 @@
-//! The WAL archive: reading it through the commands in the server's configuration, and keeping a partial segment from
-//! blocking it.
+//! Reading the WAL archive through the server's `restore_command`.
 
-use std::fs;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
 use std::time::Duration;
 
 use crate::instance::Instance;
-use crate::instance::files::as_owner::AsOwnerError;
+use crate::instance::files::io::remove_file;
 use crate::instance::files::{control, settings};
 use crate::instance::process::environment;
-use crate::instance::wal::history_files;
 use crate::instance::wal::segments::segment_name;
-use crate::policy::archive::duplicates::Found;
-use crate::policy::rejoin::archive::archive_command_for;
+use crate::policy::archive::command::archive_command_for;
+use crate::policy::archive::refusal::Comparison;
 use crate::sys::{Deadline, Owner, Program, ProgramError};
-use crate::types::Position;
+use crate::types::{Lsn, Position};
 
 /// Where `restore_command` must put a file, as it does for the server.
 const RESTORED: &str = "pg_wal/RECOVERYXLOG";
 
 /// How long `postgres -C` may take to report `restore_command`.
 const READ_SETTING: Duration = Duration::from_secs(60);
+
+/// How long `restore_command` may take to deliver a file for a comparison.
+const DELIVERY: Duration = Duration::from_secs(60);
+
+/// `XLOG_BLCKSZ`. With a smaller one, copies are compared up to the end of such a block.
+const PAGE: usize = 8192;
 
 /// Runs a configured command in the data directory, as the server would, for at most `longest` seconds. `timeout` also
 /// terminates its children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.
@@ -48,27 +54,47 @@ pub(in crate::instance) fn probe(instance: &Instance, owner: &Owner, name: &str,
     restore(instance, owner, (name, PROBE), &format!("rm {PROBE}"), longest)
 }
 
-/// Whether `restore_command` delivers this file, with as many bytes as it should have. Its contents may differ from
-/// this node's in what follows a switch of WAL.
-pub(crate) fn look_up(instance: &Instance, name: &str, size: u64, deadline: Deadline) -> Found {
+/// Compares the file at `own` with what `restore_command` delivers under its name. A segment has a `begin`.
+pub(super) fn compare(instance: &Instance, name: &str, own: &Path, begin: Option<Lsn>) -> io::Result<Comparison> {
     const COPY: &str = "pg_wal/pgbaton-look-up";
-    let (Some(command), Ok(owner)) = (settings::read_one(instance, "restore_command", deadline), instance.owner())
-    else {
-        return Found::NoAnswer;
+    let settings = settings::read(instance, &["restore_command"], Deadline::after(READ_SETTING));
+    let settings = settings.map_err(io::Error::other)?;
+    let Some(command) = settings.get("restore_command").filter(|command| !command.is_empty()) else {
+        return Ok(Comparison::NoRestoreCommand);
     };
+    let (owner, copy) = (instance.owner().map_err(io::Error::other)?, instance.data_directory().join(COPY));
+    remove_file(&copy)?;
     let command = archive_command_for(&command.replace("%r", name), COPY, name);
-    let command = format!("rm -f {COPY}; if (\n{command}\n) >&2; then stat -Lc %s {COPY}; fi; rm -f {COPY}");
-    // `timeout` takes 0 for no limit.
-    let seconds = format!("{:.2}", deadline.remaining().as_secs_f64().max(0.01));
-    let limit = Deadline::after(deadline.remaining() + Duration::from_millis(500));
-    match as_server_would(instance, &owner, &command, &seconds)
-        .run_leaving_children(limit)
-        .map(|said| said.trim().parse::<u64>())
-    {
-        Ok(Ok(bytes)) if bytes < size => Found::Incomplete,
-        Ok(Ok(_)) => Found::Whole,
-        Ok(Err(_)) => Found::Nothing,
-        Err(_) => Found::NoAnswer,
+    let shell = as_server_would(instance, &owner, &command, &DELIVERY.as_secs().to_string());
+    let delivered = shell.run_leaving_children(Deadline::after(2 * DELIVERY));
+    let comparison = match (delivered, File::open(&copy)) {
+        (Ok(_), Ok(theirs)) if has_same_wal(File::open(own)?, &theirs, begin)? => Comparison::Same,
+        (Ok(_), Ok(_)) => Comparison::Different,
+        (Err(_), _) | (_, Err(_)) => Comparison::NotDelivered,
+    };
+    remove_file(&copy).map(|()| comparison)
+}
+
+/// After a switch of WAL, a standby's copy of a segment may end in whatever the file held before. A page has WAL if its
+/// header has its own address (`XLogPageHeaderData` in xlog_internal.h).
+fn has_same_wal(mut ours: impl Read, mut theirs: impl Read, begin: Option<Lsn>) -> io::Result<bool> {
+    let next_page = |file: &mut dyn Read| {
+        let mut page = Vec::with_capacity(PAGE);
+        file.take(PAGE as u64).read_to_end(&mut page).map(|_| page)
+    };
+    let (mut address, mut has_ended) = (begin.map_or(0, |begin| begin.0), false);
+    loop {
+        let (one, other) = (next_page(&mut ours)?, next_page(&mut theirs)?);
+        if one.is_empty() || one.len() != other.len() {
+            return Ok(one == other);
+        }
+        let has_wal = |page: &[u8]| begin.is_none() || page.get(8..16) == Some(&address.to_ne_bytes()[..]);
+        let is_wal = has_wal(&one) || has_wal(&other);
+        if is_wal && (one != other || has_ended) {
+            return Ok(false);
+        }
+        has_ended |= one != other;
+        address += PAGE as u64;
     }
 }
 
@@ -108,23 +134,31 @@ fn restore(
     restored.is_ok()
 }
 
-/// The names of the partial segments that wait to be archived.
-///
-/// A promotion archives the last segment of a timeline as `<segment>.partial` (`CleanupAfterArchiveRecovery` in xlog.c).
-/// If the new primary is lost at once, the next is promoted from the same segment and has a different file with the
-/// same name. An archive that never overwrites refuses it forever, which blocks all later WAL. No recovery reads such a
-/// file: the first segment of the new timeline has all its contents.
-#[must_use]
-pub fn ready_partials(instance: &Instance) -> Vec<String> {
-    let entries = fs::read_dir(instance.data_directory().join("pg_wal/archive_status")).into_iter().flatten().flatten();
-    let names = entries.filter_map(|entry| Some(entry.file_name().to_str()?.strip_suffix(".ready")?.to_owned()));
-    names.filter(|name| name.ends_with(".partial")).collect()
-}
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::archive::{leave_partial_to_archive, ready_partials};
 
-/// Marks a partial segment as archived, so that the archiver skips it.
-///
-/// # Errors
-/// When that cannot be written.
-pub fn leave_partial_to_archive(instance: &Instance, name: &str, deadline: Deadline) -> Result<(), AsOwnerError> {
-    history_files::rename_status(instance, name, "ready", "done", deadline)
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BEGIN: u64 = 5 << 24;
+
+    /// So many pages of WAL, and then what a recycled file has.
+    fn segment(pages: u64, rest: u8) -> Vec<u8> {
+        let page = |number: u64| match number < pages {
+            true => [&[1; 8][..], &(BEGIN + number * PAGE as u64).to_ne_bytes(), &[7; PAGE - 16]].concat(),
+            false => vec![rest; PAGE],
+        };
+        (0..4).flat_map(page).collect()
+    }
+
+    #[test]
+    fn copies_may_differ_only_after_the_end_of_their_wal() {
+        let is_same = |one: &[u8], other: &[u8]| has_same_wal(one, other, Some(Lsn(BEGIN))).unwrap();
+        assert!(is_same(&segment(2, 0), &segment(2, 9)));
+        assert!(!is_same(&segment(2, 0), &segment(1, 0)));
+        assert!(!is_same(&segment(2, 0), &segment(2, 0)[..3 * PAGE]));
+        assert!(!has_same_wal(&b"1\t0/1"[..], &b"1\t0/2"[..], None).unwrap());
+    }
 }

@@ -1,148 +1,231 @@
-//! The status files by which a primary's archiver takes over the WAL of earlier timelines, and the node's copy of the
-//! archive's [`Extent`]. [`crate::policy::archive`] decides.
+//! What waits for the archive on this node, and the node's copy of the archive's [`Extent`].
 //!
-//! The archiver looks only for names that end in `.ready`, and a primary removes no segment without a `.done`
-//! (pgarch.c, xlogarchive.c). A withheld file has a `.refused` instead, which has one byte once it was offered again.
+//! The archiver looks only for status files that end in `.ready`, and a primary removes no segment without a `.done`
+//! (pgarch.c, xlogarchive.c). A file waits as long as it has a `.ready`, or is [set aside](unarchived).
 
-use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use super::unarchived::{self, ASIDE, STATUS};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
-use crate::instance::files::io::{create_new, mode_for, read_small, remove_file, replace, sync_directory};
+use crate::instance::files::io::{mode_for, read_small, read_up_to, remove_file, replace, sync_directory};
 use crate::instance::wal::history_files::{is_placeholder, number_of};
 use crate::instance::wal::segments::{file_names, is_written, name_of_segment, parse_segment_name};
-use crate::policy::archive::duplicates::{Mark, Waiting};
-use crate::policy::archive::extent::{Extent, WalFile};
+use crate::policy::archive::extent::Extent;
+use crate::policy::archive::files::WalFile;
+use crate::policy::archive::placeholders::HistoryFile;
+use crate::policy::archive::refusal::Unsent;
 use crate::sys::Deadline;
 use crate::types::{Lsn, Timeline};
 
 const EXTENT: &str = "pgbaton-archived";
+const UNSENT: &str = "pgbaton-unsent";
 
 /// Tells the copies that pgbaton takes for a standby from the administrator's base backups.
 pub(crate) const COPY_LABEL: &str = "pgbaton copy";
 
-/// The WAL of one instance.
-#[derive(Clone, Debug)]
-pub(crate) struct Wal<'a> {
-    instance: &'a Instance,
-    files: Files,
+/// Runs `work` on the instance's WAL as its system user, while no other process of the agent moves a file there.
+pub(crate) fn with_wal<T: Send + 'static>(
+    instance: &Instance,
+    segment: u64,
+    work: impl FnOnce(&Wal) -> io::Result<T> + Send + 'static,
+    deadline: Deadline,
+) -> Result<T, AsOwnerError> {
+    let wal = Wal::of(instance, segment);
+    as_owner::run(instance, move || wal.locked(work), deadline)
 }
 
-/// What a thread of the system user needs of that.
+/// The WAL of one instance. Only its system user may call what reads or writes it.
 #[derive(Clone, Debug)]
-pub(super) struct Files {
+pub(crate) struct Wal {
     pub(super) pg_wal: PathBuf,
     pub(super) segment: u64,
 }
 
-impl<'a> Wal<'a> {
-    pub(crate) fn of(instance: &'a Instance, segment: u64) -> Self {
-        Wal { instance, files: Files { pg_wal: instance.data_directory().join("pg_wal"), segment } }
+impl Wal {
+    pub(super) fn of(instance: &Instance, segment: u64) -> Self {
+        Wal { pg_wal: instance.data_directory().join("pg_wal"), segment }
     }
 
-    pub(crate) fn segment(&self) -> u64 {
-        self.files.segment
+    pub(super) fn locked<T>(&self, work: impl FnOnce(&Wal) -> io::Result<T>) -> io::Result<T> {
+        let _lock = unarchived::lock(&self.pg_wal)?;
+        work(self)
     }
 
-    pub(crate) fn name(&self, file: WalFile) -> String {
-        self.files.name(file)
+    fn parse_all(&self, names: Vec<String>) -> Vec<WalFile> {
+        names.iter().filter_map(|name| parse(name, self.segment)).collect()
     }
 
-    /// Whether `pg_wal` has this file.
+    /// Whether this file is in `pg_wal`, or set aside.
     pub(crate) fn has(&self, file: WalFile) -> bool {
-        self.files.has(file)
+        let is_at = |path: PathBuf| match file {
+            WalFile::History(_) => path.exists(),
+            WalFile::Segment { begin, .. } => is_written(&path, begin.segment_at(self.segment), self.segment),
+        };
+        let name = name(file, self.segment);
+        is_at(self.pg_wal.join(&name)) || is_at(self.pg_wal.join(ASIDE).join(&name))
     }
 
-    /// The bytes of a complete copy of this file.
-    pub(crate) fn size(&self, file: WalFile) -> u64 {
-        match file {
-            WalFile::History(_) => fs::metadata(self.files.pg_wal.join(self.name(file))).map_or(0, |it| it.len()),
-            WalFile::Segment { .. } => self.files.segment,
+    /// The files in `pg_wal` that are `wanted`.
+    pub(crate) fn present(&self, wanted: impl Fn(WalFile) -> bool) -> io::Result<Vec<WalFile>> {
+        let mut files = self.parse_all(file_names(&self.pg_wal)?);
+        files.retain(|file| wanted(*file) && self.has(*file));
+        Ok(files)
+    }
+
+    pub(crate) fn aside(&self) -> io::Result<Vec<WalFile>> {
+        Ok(self.parse_all(unarchived::aside(&self.pg_wal)?))
+    }
+
+    pub(super) fn is_aside(&self, name: &str) -> bool {
+        self.pg_wal.join(ASIDE).join(name).exists()
+    }
+
+    /// The files that are not archived yet. A status file may have outlived its segment.
+    pub(crate) fn waiting(&self) -> io::Result<Vec<WalFile>> {
+        let mut names = unarchived::ready(&self.pg_wal)?;
+        names.retain(|name| self.pg_wal.join(name).exists());
+        Ok([self.parse_all(names), self.aside()?].concat())
+    }
+
+    /// Whether the archiver has yet to send the file of this name.
+    pub(crate) fn is_ready(&self, name: &str) -> bool {
+        unarchived::status(&self.pg_wal, name, "ready").exists()
+    }
+
+    /// Whether the archiver has yet to send any file of a timeline before `own`.
+    pub(crate) fn has_earlier_ready(&self, own: Timeline) -> io::Result<bool> {
+        let names = file_names(&self.pg_wal.join(STATUS))?;
+        Ok(names.iter().any(|name| name.ends_with(".ready") && is_earlier(name, own)))
+    }
+
+    pub(crate) fn history_files(&self) -> io::Result<Vec<HistoryFile>> {
+        let describe = |name: &String| {
+            Some(HistoryFile {
+                timeline: Timeline(number_of(name)?),
+                is_placeholder: is_placeholder(&self.pg_wal.join(name)),
+                is_done: unarchived::status(&self.pg_wal, name, "done").exists(),
+            })
+        };
+        Ok(file_names(&self.pg_wal)?.iter().filter_map(describe).collect())
+    }
+
+    /// Hands segments to the archiver. History files are set aside for the worker, which knows their order.
+    pub(crate) fn take_over(&self, files: &[WalFile]) -> io::Result<()> {
+        let (segments, histories): (Vec<WalFile>, Vec<_>) = files.iter().partition(|file| file.begin().is_some());
+        for file in segments {
+            let name = name(file, self.segment);
+            unarchived::make_status(&self.pg_wal, &name)?;
+            remove_file(&unarchived::status(&self.pg_wal, &name, "done"))?;
         }
+        unarchived::set_aside(&self.pg_wal, histories.iter().map(|file| name(*file, self.segment)).collect())?;
+        sync_directory(&self.pg_wal.join(STATUS))
     }
 
-    pub(super) fn run<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
-        deadline: Deadline,
-    ) -> Result<T, AsOwnerError> {
-        let files = self.files.clone();
-        as_owner::run(self.instance, move || work(&files), deadline)
+    /// Sets aside the files that 0.4.0 has hidden from the archiver.
+    pub(crate) fn set_hidden_aside(&self) -> io::Result<()> {
+        let mut names = unarchived::ready(&self.pg_wal)?;
+        names.retain(|name| !self.is_ready(name));
+        unarchived::set_aside(&self.pg_wal, names).map(drop)
     }
 
-    /// The files that are not archived yet, in the archiver's order.
-    pub(crate) fn waiting(&self, deadline: Deadline) -> Result<Vec<Waiting>, AsOwnerError> {
-        self.run(Files::waiting, deadline)
+    /// For an archiver that has failed with this file: if that is of a timeline before `own`, takes it out of the way.
+    /// Returns whether it was.
+    ///
+    /// The other files of earlier timelines go aside with it, since the archiver would try each of them first. No restore
+    /// reads a `.partial` or `.backup` file, so those are skipped: the new timeline's first segment has all the WAL of a
+    /// partial one.
+    pub(crate) fn clear_way(&self, failed: &str, own: Timeline) -> io::Result<bool> {
+        if !is_earlier(failed, own) || !self.is_ready(failed) {
+            return Ok(false);
+        }
+        if unarchived::is_wal(failed) {
+            let mut names = unarchived::ready(&self.pg_wal)?;
+            names.retain(|name| is_earlier(name, own));
+            unarchived::set_aside(&self.pg_wal, names)?;
+        } else {
+            log::warn!("the archive refuses {failed}; skipping it, since no restore reads such a file");
+            unarchived::replace_by_done(&self.pg_wal, failed)?;
+        }
+        Ok(true)
+    }
+
+    /// Forgets files that were set aside, and their directory with the last one.
+    pub(crate) fn release(&self, files: &[WalFile]) -> io::Result<()> {
+        files.iter().try_for_each(|file| unarchived::release(&self.pg_wal, &name(*file, self.segment)))?;
+        let aside = self.pg_wal.join(ASIDE);
+        if aside.exists() && self.aside()?.is_empty() {
+            // A status file may have been left over.
+            let _ = std::fs::remove_dir_all(aside.join(STATUS));
+            unarchived::remove_empty(&aside);
+        }
+        Ok(())
     }
 
     /// The end of the newest segment of this timeline that is marked as archived.
-    pub(crate) fn end_of_archived(&self, own: Timeline, deadline: Deadline) -> Result<Option<Lsn>, AsOwnerError> {
-        let work = move |files: &Files| {
-            let names = file_names(&files.pg_wal.join("archive_status"))?;
-            let done = names.iter().filter_map(|name| parse(name.strip_suffix(".done")?, files.segment));
-            let newest = done.filter(|file| file.timeline() == own).filter_map(WalFile::begin).max();
-            Ok(newest.map(|begin| Lsn(begin.0 + files.segment)))
-        };
-        self.run(work, deadline)
-    }
-
-    pub(crate) fn mark(&self, marks: Vec<(WalFile, Mark)>, deadline: Deadline) -> Result<(), AsOwnerError> {
-        let work = move |files: &Files| {
-            marks.into_iter().try_for_each(|(file, mark)| files.mark(file, mark))?;
-            sync_directory(&files.pg_wal.join("archive_status"))
-        };
-        self.run(work, deadline)
-    }
-
-    /// Removes the marks of refusals, once no file of an earlier timeline waits.
-    pub(crate) fn forget_refusals(&self, deadline: Deadline) -> Result<(), AsOwnerError> {
-        let work = |files: &Files| {
-            let status = files.pg_wal.join("archive_status");
-            let mut marks = file_names(&status)?.into_iter().filter(|name| name.ends_with(".refused"));
-            marks.try_for_each(|name| remove_file(&status.join(name)))
-        };
-        self.run(work, deadline)
+    pub(crate) fn end_of_archived(&self, own: Timeline) -> io::Result<Option<Lsn>> {
+        let names = file_names(&self.pg_wal.join(STATUS))?;
+        let done = names.iter().filter_map(|name| parse(name.strip_suffix(".done")?, self.segment));
+        let newest = done.filter(|file| file.timeline() == own).filter_map(WalFile::begin).max();
+        Ok(newest.map(|begin| Lsn(begin.0 + self.segment)))
     }
 
     /// Where the administrator's newest base backup began, by the backup history files that the primary still has.
-    pub(crate) fn start_of_last_backup(&self, deadline: Deadline) -> Result<Option<Lsn>, AsOwnerError> {
-        let work = |files: &Files| {
-            let names = file_names(&files.pg_wal)?.into_iter().filter(|name| name.ends_with(".backup"));
-            let texts = names.filter_map(|name| read_small(&files.pg_wal.join(name)).ok());
-            Ok(texts.filter_map(|text| start_of_backup(&text)).max())
-        };
-        self.run(work, deadline)
+    pub(crate) fn start_of_last_backup(&self) -> io::Result<Option<Lsn>> {
+        let names = file_names(&self.pg_wal)?.into_iter().filter(|name| name.ends_with(".backup"));
+        let texts = names.filter_map(|name| read_small(&self.pg_wal.join(name)).ok());
+        Ok(texts.filter_map(|text| start_of_backup(&text)).max())
     }
 
-    pub(crate) fn extent(&self, deadline: Deadline) -> Result<Option<Extent>, AsOwnerError> {
-        self.run(|files| read_extent(&files.pg_wal), deadline)
+    pub(crate) fn extent(&self) -> io::Result<Option<Extent>> {
+        read_extent(&self.pg_wal)
     }
 
     /// `None` removes it.
-    pub(crate) fn store_extent(&self, extent: Option<Extent>, deadline: Deadline) -> Result<(), AsOwnerError> {
-        let work = move |files: &Files| {
-            let path = files.pg_wal.join("archive_status").join(EXTENT);
-            let Some(extent) = extent else { return remove_file(&path) };
-            replace(&path, &path.with_extension("new"), mode_for(&path), format!("{extent}\n").as_bytes())
-        };
-        self.run(work, deadline)
+    pub(crate) fn store_extent(&self, extent: Option<&Extent>) -> io::Result<()> {
+        self.store(EXTENT, extent.map(Extent::to_string))
+    }
+
+    /// What the worker has left. A text that is not understood counts as nothing: the worker finds it out again.
+    pub(crate) fn unsent(&self) -> Unsent {
+        let text = read_up_to(&self.pg_wal.join(STATUS).join(UNSENT), 1 << 20).unwrap_or_default();
+        serde_json::from_str(&text).unwrap_or_default()
+    }
+
+    pub(crate) fn store_unsent(&self, unsent: &Unsent) -> io::Result<()> {
+        let text = if *unsent == Unsent::default() { None } else { Some(serde_json::to_string(unsent)?) };
+        self.store(UNSENT, text)
+    }
+
+    fn store(&self, name: &str, text: Option<String>) -> io::Result<()> {
+        let path = self.pg_wal.join(STATUS).join(name);
+        let Some(text) = text else { return remove_file(&path) };
+        replace(&path, &path.with_extension("new"), mode_for(&path), format!("{text}\n").as_bytes())
     }
 }
 
 /// A text that is not understood counts as none.
 pub(super) fn read_extent(pg_wal: &Path) -> io::Result<Option<Extent>> {
-    match read_small(&pg_wal.join("archive_status").join(EXTENT)) {
+    match read_small(&pg_wal.join(STATUS).join(EXTENT)) {
         Ok(text) => Ok(text.parse().ok()),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
 }
 
+/// The file's name, where a segment has so many bytes.
+pub(crate) fn name(file: WalFile, segment: u64) -> String {
+    match file {
+        WalFile::History(timeline) => timeline.history_file(),
+        WalFile::Segment { timeline, begin } => {
+            name_of_segment(timeline, begin.segment_at(segment), segment).unwrap_or_default()
+        }
+    }
+}
+
 /// The segment or history file of this name.
-pub(in crate::instance) fn parse(name: &str, segment: u64) -> Option<WalFile> {
+pub(crate) fn parse(name: &str, segment: u64) -> Option<WalFile> {
     if let Some(number) = number_of(name) {
         return Some(WalFile::History(Timeline(number)));
     }
@@ -150,92 +233,14 @@ pub(in crate::instance) fn parse(name: &str, segment: u64) -> Option<WalFile> {
     Some(WalFile::Segment { timeline, begin: Lsn(number.checked_mul(segment)?) })
 }
 
+/// The name of every file for the archive begins with its timeline.
+fn is_earlier(name: &str, own: Timeline) -> bool {
+    name.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok()).is_some_and(|timeline| timeline < own.0)
+}
+
 fn start_of_backup(text: &str) -> Option<Lsn> {
     if text.lines().any(|line| line.strip_prefix("LABEL: ") == Some(COPY_LABEL)) {
         return None;
     }
     text.strip_prefix("START WAL LOCATION: ")?.split(' ').next()?.parse().ok()
-}
-
-impl Files {
-    pub(super) fn name(&self, file: WalFile) -> String {
-        match file {
-            WalFile::History(timeline) => timeline.history_file(),
-            WalFile::Segment { timeline, begin } => {
-                name_of_segment(timeline, begin.segment_at(self.segment), self.segment).unwrap_or_default()
-            }
-        }
-    }
-
-    pub(super) fn has(&self, file: WalFile) -> bool {
-        let path = self.pg_wal.join(self.name(file));
-        match file {
-            WalFile::History(_) => path.exists(),
-            WalFile::Segment { begin, .. } => is_written(&path, begin.segment_at(self.segment), self.segment),
-        }
-    }
-
-    fn status(&self, file: WalFile, what: &str) -> PathBuf {
-        self.pg_wal.join(format!("archive_status/{}.{what}", self.name(file)))
-    }
-
-    fn waiting(&self) -> io::Result<Vec<Waiting>> {
-        let names = file_names(&self.pg_wal.join("archive_status"))?;
-        let names = names.iter().filter_map(|name| name.strip_suffix(".ready").or(name.strip_suffix(".refused")));
-        let mut files: Vec<_> = names.filter_map(|name| parse(name, self.segment)).collect();
-        files.sort();
-        files.dedup();
-        files.retain(|file| file.begin().is_some() || !is_placeholder(&self.pg_wal.join(self.name(*file))));
-        let mut waiting = Vec::new();
-        for file in files {
-            let [ready, refused] = ["ready", "refused"].map(|what| fs::metadata(self.status(file, what)).ok());
-            if ready.is_none() && (self.status(file, "done").exists() || !self.has(file)) {
-                continue;
-            }
-            let Some(status) = ready.as_ref().or(refused.as_ref()) else { continue };
-            let since = status.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-            waiting.push(Waiting {
-                file,
-                is_withheld: ready.is_none(),
-                was_offered_again: refused.is_some_and(|it| it.len() > 0),
-                since_ms: since.as_millis().try_into().unwrap_or(u64::MAX),
-            });
-        }
-        Ok(waiting)
-    }
-
-    /// The new status is there before the old one goes, so that an interruption hides no file from [`Self::waiting`].
-    fn mark(&self, file: WalFile, mark: Mark) -> io::Result<()> {
-        let [ready, refused, done] = ["ready", "refused", "done"].map(|what| self.status(file, what));
-        match mark {
-            Mark::Offered => {
-                touch(&ready)?;
-                remove_file(&done)?;
-                remove_file(&refused)
-            }
-            Mark::OfferedAgain => {
-                touch(&ready)?;
-                touch(&refused)?.set_len(1)
-            }
-            Mark::Withheld => {
-                touch(&refused)?;
-                remove_file(&ready)
-            }
-            Mark::WithheldAnew => touch(&refused)?.set_len(0),
-            Mark::Archived => {
-                touch(&done)?;
-                remove_file(&ready)?;
-                remove_file(&refused)
-            }
-        }
-    }
-}
-
-fn touch(path: &Path) -> io::Result<File> {
-    let file = match create_new(path) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => File::options().write(true).open(path)?,
-        created => created?,
-    };
-    file.set_modified(SystemTime::now())?;
-    Ok(file)
 }

@@ -1,5 +1,5 @@
-//! WAL that is not archived yet, set aside in `pg_wal/unarchived` where no restartpoint removes it.
-//! [`crate::policy::rejoin::archive`] decides what happens to it and when.
+//! WAL that is not archived yet, set aside in `pg_wal/unarchived` where no restartpoint removes it, and where it is
+//! out of the archiver's way.
 //!
 //! The directory mirrors `pg_wal` and has its own `archive_status`, because some archive commands look there for more
 //! work. It is on the WAL volume, so nothing is copied and no free space is needed. A symbolic link replaces each
@@ -7,53 +7,33 @@
 //! its target (`RemoveXlogFile` in xlog.c), as it would with a hard link.
 
 use std::collections::BTreeSet;
-use std::fs::{self, Metadata, OpenOptions};
-use std::io::{self, ErrorKind, Write};
+use std::fs::{self, File, Metadata};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use super::commands::{as_server_would, look_up};
-use super::status::{self as archive_status, Files, Wal};
+use nix::fcntl::{Flock, FlockArg};
+
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
-use crate::instance::files::io::{
-    create_directories, create_new, in_place_of, mode_for, read_small, remove_file, replace, sync_directory,
-};
-use crate::instance::files::layout::marker_path;
-use crate::instance::files::{data_directory, settings, signal_file};
-use crate::instance::wal::history_files::is_placeholder;
+use crate::instance::files::io::{create_directories, create_new, in_place_of, remove_file, sync_directory};
 use crate::instance::wal::segments::{file_names, is_written, parse_segment_name};
-use crate::policy::archive::duplicates::Found;
-use crate::policy::archive::extent::WalFile;
-use crate::policy::rejoin::archive::archive_command_for;
-use crate::sys::{Deadline, ProgramError};
+use crate::sys::Deadline;
 
-pub(in crate::instance) const ASIDE: &str = "unarchived";
-const STATUS: &str = "archive_status";
+pub(crate) const ASIDE: &str = "unarchived";
+pub(super) const STATUS: &str = "archive_status";
 
-/// The file in that directory that records why archiving last failed.
-const FAILURE: &str = "failure.txt";
+/// The file in that directory that records why `archive_command` last failed.
+pub(crate) const FAILURE: &str = "failure.txt";
 
-/// The time limit for archiving one file, in seconds. No action waits for it.
-const LONGEST: &str = "600";
-
-/// How many files may fail before archiving pauses, as in the server's archiver (`NUM_ARCHIVE_RETRIES` in pgarch.c).
-const ATTEMPTS: usize = 3;
-const DAY: Duration = Duration::from_secs(24 * 3600);
-
-/// The pause after failures, as in the server's archiver (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
-const PAUSE: Duration = Duration::from_secs(60);
+/// The status files of WAL that is not archived. The archiver sees only the first kind. Up to 0.4.0 the agent hid a file
+/// from it by the other two.
+const NOT_ARCHIVED: [&str; 3] = ["ready", "refused", "aside"];
 
 /// Whether any unarchived WAL is set aside.
 #[must_use]
 pub fn has_unarchived_aside(instance: &Instance) -> bool {
     fs::symlink_metadata(instance.data_directory().join("pg_wal").join(ASIDE)).is_ok()
-}
-
-/// The same by the files. A status file that was left over keeps the directory, but is no WAL.
-pub(crate) fn has_files_aside(instance: &Instance) -> bool {
-    names(&instance.data_directory().join("pg_wal").join(ASIDE)).is_ok_and(|names| !names.is_empty())
 }
 
 /// Whether there is WAL that a primary's archiver would archive. For a former primary, `was_primary` is the segment
@@ -81,146 +61,22 @@ pub fn set_unarchived_aside(
     deadline: Deadline,
 ) -> Result<usize, AsOwnerError> {
     let pg_wal = instance.data_directory().join("pg_wal");
-    let work = move || was_primary.map_or(Ok(()), |size| mark(&pg_wal, size)).and_then(|()| set_aside(&pg_wal));
+    let work = move || {
+        let _lock = lock(&pg_wal)?;
+        was_primary.map_or(Ok(()), |size| mark(&pg_wal, size))?;
+        set_aside(&pg_wal, ready(&pg_wal)?)
+    };
     as_owner::run(instance, work, deadline)
 }
 
-/// Returns the WAL that was set aside to the server's archiver.
-///
-/// # Errors
-/// When a file cannot be put in its place.
-pub fn give_unarchived_back(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
-    let pg_wal = instance.data_directory().join("pg_wal");
-    as_owner::run(instance, move || give_back(&pg_wal), deadline)
-}
-
-/// Whether it is time to retry after a failure.
-#[must_use]
-pub fn archiving_is_due(instance: &Instance) -> bool {
-    let failed = fs::metadata(instance.data_directory().join("pg_wal").join(ASIDE).join(FAILURE));
-    let written = failed.and_then(|file| file.modified());
-    // A clock that was set back makes it due.
-    written.ok().and_then(|written| written.elapsed().ok()).is_none_or(|age| age >= PAUSE)
-}
-
-/// Archives the files that are set aside, one by one, as long as this is a standby that needs no rejoin. Runs in its
-/// own process.
-pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result<()> {
-    let pg_wal = instance.data_directory().join("pg_wal");
-    let aside = pg_wal.join(ASIDE);
-    let is_standby = || signal_file::has_standby_signal(instance) && !marker_path(instance.data_directory()).exists();
-    let archive_all = || {
-        drop_shared(&pg_wal).map_err(|e| e.to_string())?;
-        release_archived(&pg_wal).map_err(|e| e.to_string())?;
-        let mut names = names(&aside).map_err(|e| e.to_string())?;
-        if names.is_empty() {
-            return Ok(());
-        }
-        let (command, mut failures) = (archive_command(instance)?, Vec::new());
-        // An archive that refuses some files may accept others, so those with the fewest failures come first.
-        names.sort_by_cached_key(|name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
-        for name in names.iter().take_while(|_| is_standby()) {
-            if let Err(why) = archive(instance, &command, &pg_wal, name) {
-                let _ = count_failure(&status(&aside, name, "ready"));
-                failures.push(why);
-            }
-            if failures.len() >= ATTEMPTS {
-                break;
-            }
-        }
-        failures.into_iter().next().map_or(Ok(()), Err)
-    };
-    if let Err(why) = archive_all() {
-        return note_failure(&aside, &why);
-    }
-    if remove_empty(&aside) {
-        log::info!("the WAL from before this instance became a standby is in the archive now");
-    }
-    Ok(())
-}
-
-fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Result<(), String> {
-    let owner = instance.owner().map_err(|e| e.to_string())?;
-    let command = archive_command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
-    let failure = match as_server_would(instance, &owner, &command, LONGEST).run_leaving_children(Deadline::after(DAY))
-    {
-        Ok(_) => None,
-        Err(ProgramError::Failed { status, message, .. }) => {
-            Some(format!("archive_command fails with {name} ({status}): {message}"))
-        }
-        Err(error) => Some(format!("archive_command fails with {name}: {error}")),
-    };
-    if let Some(failure) = failure {
-        let size = fs::metadata(pg_wal.join(ASIDE).join(name)).map_err(|e| format!("{name}: {e}"))?.len();
-        match look_up(instance, name, size, Deadline::after(PAUSE)) {
-            Found::Whole => {}
-            Found::Incomplete => return Err(format!("{failure}; the archive's copy is incomplete: remove that")),
-            Found::Nothing | Found::NoAnswer => return Err(failure),
-        }
-    }
-    release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}"))
-}
-
-/// Releases the files that a later primary has archived in this one's place.
-fn release_archived(pg_wal: &Path) -> io::Result<()> {
-    let Some(extent) = archive_status::read_extent(pg_wal)? else { return Ok(()) };
-    for name in names(&pg_wal.join(ASIDE))? {
-        let size = fs::metadata(pg_wal.join(ASIDE).join(&name))?.len();
-        if archive_status::parse(&name, size).is_some_and(|file| extent.has(file)) {
-            release(pg_wal, &name)?;
-        }
-    }
-    Ok(())
-}
-
-/// Sets a copy of a running standby's segment aside, to be archived like a former primary's.
-pub(crate) fn copy_aside(wal: &Wal<'_>, file: WalFile, deadline: Deadline) -> Result<(), AsOwnerError> {
-    let work = move |files: &Files| {
-        let (name, aside) = (files.name(file), files.pg_wal.join(ASIDE));
-        let copy = files.pg_wal.join("pgbaton-copy");
-        fs::copy(files.pg_wal.join(&name), &copy)?;
-        // The server renames a segment before it writes other WAL into it.
-        if !files.has(file) {
-            return remove_file(&copy);
-        }
-        fs::File::open(&copy)?.sync_all()?;
-        create_directories(&aside.join(STATUS))?;
-        fs::rename(&copy, aside.join(&name))?;
-        make_status(&aside, &name)
-    };
-    wal.run(work, deadline)
-}
-
-fn archive_command(instance: &Instance) -> Result<String, String> {
-    let by_library = data_directory::major_version(instance).is_some_and(|major| major >= 15);
-    let names: &[_] = if by_library { &["archive_command", "archive_library"] } else { &["archive_command"] };
-    let settings = settings::read(instance, names, Deadline::after(PAUSE)).map_err(|e| e.to_string())?;
-    let get = |name: &str| settings.get(name).filter(|value| !value.is_empty());
-    match (get("archive_library"), get("archive_command")) {
-        (None, Some(command)) => Ok(command.clone()),
-        _ => Err("there is no archive_command; it is archived when this instance is the primary again".to_owned()),
-    }
-}
-
-/// Counts failures by the length of the status file, whose contents nobody reads.
-fn count_failure(status: &Path) -> io::Result<()> {
-    OpenOptions::new().append(true).open(status)?.write_all(b"-")
-}
-
-/// Records every failure, but logs it only when the reason changes.
-fn note_failure(aside: &Path, why: &str) -> io::Result<()> {
-    let file = aside.join(FAILURE);
-    if read_small(&file).ok().as_deref() != Some(why) {
-        log::warn!(
-            "WAL from before this instance became a standby is not archived yet, and is kept in {}: {why}",
-            aside.display()
-        );
-    }
-    replace(&file, &aside.join("failure.new"), mode_for(&file), why.as_bytes())
+/// Keeps other processes of the agent from moving files. A monitor that looked while the worker moves one could find it in
+/// neither place, and take it for archived.
+pub(super) fn lock(pg_wal: &Path) -> io::Result<Flock<File>> {
+    Flock::lock(File::open(pg_wal.join(STATUS))?, FlockArg::LockExclusive).map_err(|(_, error)| error.into())
 }
 
 /// Whether this names a segment or a history file. A restore needs nothing else from the archive.
-fn is_wal(name: &str) -> bool {
+pub(super) fn is_wal(name: &str) -> bool {
     let is_hex = |text: &str, length| text.len() == length && text.bytes().all(|b| b.is_ascii_hexdigit());
     is_hex(name, 24) || name.strip_suffix(".history").is_some_and(|number| is_hex(number, 8))
 }
@@ -233,18 +89,25 @@ fn names(directory: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// The files that a primary's archiver would archive. Placeholder history files are handled elsewhere.
+/// The names of the files that are set aside, the oldest first.
+pub(super) fn aside(pg_wal: &Path) -> io::Result<Vec<String>> {
+    match names(&pg_wal.join(ASIDE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        names => names,
+    }
+}
+
+/// The files whose status says that they are not archived, the oldest first.
 pub(in crate::instance) fn ready(pg_wal: &Path) -> io::Result<Vec<String>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(pg_wal.join(STATUS))? {
-        let name = entry?.file_name().into_string().unwrap_or_default();
-        if let Some(name) = name.strip_suffix(".ready").filter(|name| is_wal(name)) {
-            if !name.ends_with(".history") || !is_placeholder(&pg_wal.join(name)) {
-                found.push(name.to_owned());
-            }
+    let mut found = BTreeSet::new();
+    for entry in file_names(&pg_wal.join(STATUS))? {
+        let Some((name, what)) = entry.rsplit_once('.') else { continue };
+        let is_hidden = || NOT_ARCHIVED.contains(&what) && !status(pg_wal, name, "done").exists();
+        if is_wal(name) && (what == "ready" || is_hidden()) {
+            found.insert(name.to_owned());
         }
     }
-    Ok(found)
+    Ok(found.into_iter().collect())
 }
 
 /// A primary's finished segments that have no status file. PostgreSQL does not sync those files, and recreates them
@@ -271,7 +134,7 @@ pub(in crate::instance) fn mark_rest_done(pg_wal: &Path, segment_size: u64) -> i
     unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| mark_done(pg_wal, name))
 }
 
-fn status(pg_wal: &Path, name: &str, what: &str) -> PathBuf {
+pub(super) fn status(pg_wal: &Path, name: &str, what: &str) -> PathBuf {
     pg_wal.join(STATUS).join(format!("{name}.{what}"))
 }
 
@@ -284,6 +147,12 @@ pub(in crate::instance) fn mark_done(pg_wal: &Path, name: &str) -> io::Result<()
     make(&status(pg_wal, name, "done"))
 }
 
+/// Marks a file as archived whose status said otherwise.
+pub(super) fn replace_by_done(pg_wal: &Path, name: &str) -> io::Result<()> {
+    mark_done(pg_wal, name)?;
+    NOT_ARCHIVED.iter().try_for_each(|what| remove_file(&status(pg_wal, name, what)))
+}
+
 fn make(status: &Path) -> io::Result<()> {
     match create_new(status) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
@@ -292,9 +161,9 @@ fn make(status: &Path) -> io::Result<()> {
 }
 
 /// Each file's hard link is synced before the original becomes a symbolic link. A run that is killed at any point can
-/// be resumed.
-fn set_aside(pg_wal: &Path) -> io::Result<usize> {
-    let (names, aside) = (ready(pg_wal)?, pg_wal.join(ASIDE));
+/// be resumed. A running primary leaves these files alone meanwhile, because they are not marked as archived.
+pub(super) fn set_aside(pg_wal: &Path, names: Vec<String>) -> io::Result<usize> {
+    let aside = pg_wal.join(ASIDE);
     if names.is_empty() {
         return Ok(0);
     }
@@ -305,7 +174,7 @@ fn set_aside(pg_wal: &Path) -> io::Result<usize> {
             // The server does not sync the removal of a status file with its segment. Its archiver also drops such
             // orphans (pgarch.c).
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                remove_file(&status(pg_wal, &name, "ready"))?;
+                NOT_ARCHIVED.iter().try_for_each(|what| remove_file(&status(pg_wal, &name, what)))?;
                 continue;
             }
             Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
@@ -319,23 +188,23 @@ fn set_aside(pg_wal: &Path) -> io::Result<usize> {
         if !name.ends_with(".history") {
             in_place_of(&pg_wal.join(name), |link| symlink(Path::new(ASIDE).join(name), link))?;
         }
-        fs::rename(status(pg_wal, name, "ready"), status(pg_wal, name, "done"))?;
+        replace_by_done(pg_wal, name)?;
     }
     Ok(kept.len())
 }
 
 /// Drops the hard links of segments that are still files in `pg_wal`. Setting them aside failed halfway, and the server
 /// may have recycled them since. History files are never recycled.
-fn drop_shared(pg_wal: &Path) -> io::Result<()> {
+pub(super) fn drop_shared(pg_wal: &Path) -> io::Result<()> {
     let mut dropped = 0;
     let files = fs::read_dir(pg_wal)?.filter_map(|entry| entry.ok()?.metadata().ok());
     let in_use: BTreeSet<_> = files.filter(Metadata::is_file).map(|file| file.ino()).collect();
     let aside = pg_wal.join(ASIDE);
-    for name in names(&aside)?.iter().filter(|name| !name.ends_with(".history")) {
+    for name in self::aside(pg_wal)?.iter().filter(|name| !name.ends_with(".history")) {
         if fs::symlink_metadata(aside.join(name)).is_ok_and(|file| in_use.contains(&file.ino())) {
             remove_file(&status(&aside, name, "ready"))?;
             remove_file(&aside.join(name))?;
-            dropped += 1;
+            dropped += usize::from(!status(pg_wal, name, "ready").exists());
         }
     }
     if dropped > 0 {
@@ -347,7 +216,7 @@ fn drop_shared(pg_wal: &Path) -> io::Result<()> {
 }
 
 /// Puts everything back as it was before it was set aside.
-pub(in crate::instance) fn give_back(pg_wal: &Path) -> io::Result<()> {
+pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
     let aside = pg_wal.join(ASIDE);
     if !aside.exists() {
         return Ok(());
@@ -369,11 +238,11 @@ pub(in crate::instance) fn forget(pg_wal: &Path) -> io::Result<()> {
     if aside.exists() {
         fs::remove_dir_all(aside)?;
     }
-    ready(pg_wal)?.iter().try_for_each(|name| fs::rename(status(pg_wal, name, "ready"), status(pg_wal, name, "done")))
+    ready(pg_wal)?.iter().try_for_each(|name| replace_by_done(pg_wal, name))
 }
 
 /// Removes the directory and returns whether it is gone. Files that another process is setting aside stay.
-fn remove_empty(aside: &Path) -> bool {
+pub(super) fn remove_empty(aside: &Path) -> bool {
     let _ = fs::remove_file(aside.join(FAILURE));
     let _ = fs::remove_dir(aside.join(STATUS));
     fs::remove_dir(aside).is_ok()
@@ -381,7 +250,7 @@ fn remove_empty(aside: &Path) -> bool {
 
 /// Returns one file to the server's archiver. The hard link stays until the status file protects it, because a
 /// checkpoint may be removing the symbolic link right now.
-fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
+pub(super) fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
     let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
     remove_file(&status(pg_wal, name, "done"))?;
     in_place_of(&there, |second| fs::hard_link(&here, second))?;
@@ -392,7 +261,7 @@ fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
 }
 
 /// Removes an archived file, or moves it back if the server has not removed its link yet: a recovery may need it.
-fn release(pg_wal: &Path, name: &str) -> io::Result<()> {
+pub(super) fn release(pg_wal: &Path, name: &str) -> io::Result<()> {
     let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
     if fs::symlink_metadata(&there).is_ok() {
         fs::rename(&here, &there)?;
@@ -402,9 +271,17 @@ fn release(pg_wal: &Path, name: &str) -> io::Result<()> {
     remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
 }
 
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::archive::{archiving_is_due, give_unarchived_back};
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn set_aside(pg_wal: &Path) -> io::Result<usize> {
+        super::set_aside(pg_wal, ready(pg_wal)?)
+    }
 
     const SEGMENT: &str = "000000010000000000000005";
     const HISTORY: &str = "00000002.history";
@@ -506,6 +383,16 @@ mod tests {
             assert!(status(wal.path(), name, "done").exists());
         }
         assert!(remove_empty(&wal.path().join(ASIDE)));
+    }
+
+    #[test]
+    fn what_the_last_release_has_hidden_from_the_archiver_is_set_aside() {
+        let (wal, expected) = (scene(), scene());
+        for (name, what) in [(SEGMENT, "refused"), (HISTORY, "aside")] {
+            fs::rename(status(wal.path(), name, "ready"), status(wal.path(), name, what)).unwrap();
+        }
+        assert_eq!((set_aside(wal.path()).unwrap(), set_aside(expected.path()).unwrap()), (2, 2));
+        assert_eq!(look(wal.path()), look(expected.path()));
     }
 
     /// Killed after each of its steps.

@@ -22,7 +22,7 @@ pub enum AsOwnerError {
 
 /// Runs `work` in a thread with the rights of the instance's system user. A file system that hangs blocks that thread
 /// and its process, which nobody waits for ([`crate::sys::apart`]), but not the caller.
-pub(in crate::instance) fn run<T: Send + 'static>(
+pub(crate) fn run<T: Send + 'static>(
     instance: &Instance,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
     deadline: Deadline,

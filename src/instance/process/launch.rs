@@ -136,12 +136,12 @@ pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, Launch
 }
 
 /// Starts this executable as the instance's system user, with the resource's parameters. It outlives the action.
-/// Unless the further `variable` is the parameter `pguser`, it logs in by that user's name.
+/// Unless one of the further `variables` is the parameter `pguser`, it logs in by that user's name.
 pub(in crate::instance) fn spawn_itself(
     instance: &Instance,
     resource: &str,
     arguments: &[&str],
-    variable: Option<(&str, &str)>,
+    variables: &[(&str, &str)],
 ) -> Result<(), LaunchError> {
     let owner = instance.owner()?;
     let log = open_log(instance).map_err(|cause| log_error(instance, cause))?;
@@ -150,7 +150,7 @@ pub(in crate::instance) fn spawn_itself(
     let parameters = instance.parameters.variables();
     let program = parameters.into_iter().fold(program, |program, (name, value)| program.variable(name, value));
     let mut command = program.command();
-    command.envs(variable);
+    command.envs(variables.iter().copied());
     command.stdout(log.try_clone().map_err(|cause| log_error(instance, cause))?).stderr(log);
     detach(&mut command, None);
     let mut child = command.spawn().map_err(|cause| program.not_started(cause))?;

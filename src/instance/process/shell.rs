@@ -2,7 +2,7 @@
 
 use super::environment;
 use crate::instance::Instance;
-use crate::policy::rejoin::archive::archive_command_for;
+use crate::policy::archive::command::archive_command_for;
 use crate::sys::{Deadline, Program};
 
 /// `/bin/sh`, as the system user and with the server's variables.

@@ -136,7 +136,7 @@ pub fn is_at_work(instance: &Instance) -> bool {
     lock::worker(instance.data_directory()).is_some()
 }
 
-/// Starts a worker that archives what is set aside.
+/// Starts a worker that runs `archive_command` for what is set aside.
 ///
 /// # Errors
 /// When it cannot be started.
@@ -172,13 +172,13 @@ pub fn remove_copies(instance: &Instance, marker: &Marker, deadline: Deadline) -
 /// # Errors
 /// When it cannot be started.
 pub fn start_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<(), LaunchError> {
-    launch::spawn_itself(instance, resource, &["rejoin", &ticket.to_string()], None)
+    launch::spawn_itself(instance, resource, &["rejoin", &ticket.to_string()], &[])
 }
 
 /// Starts a worker that discards the old data instead of keeping it aside.
 pub(crate) fn start_discarding_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<(), LaunchError> {
     let ticket = ticket.to_string();
-    launch::spawn_itself(instance, resource, &["rejoin", &ticket], Some((worker::DISCARD, &ticket)))
+    launch::spawn_itself(instance, resource, &["rejoin", &ticket], &[(worker::DISCARD, &ticket)])
 }
 
 /// The kept directories that any user's process is using, for the marker of a worker that is about to start.

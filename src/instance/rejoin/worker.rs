@@ -10,7 +10,7 @@ use super::rewind::{self, Rewind};
 use super::source::Source;
 use super::target_archive;
 use crate::instance::Instance;
-use crate::instance::archive::unarchived;
+use crate::instance::archive::by_command;
 use crate::instance::directories::keep_aside::{keep_own_files_again, restore_own_files};
 use crate::instance::directories::lock::{Lock, take_lock};
 use crate::instance::directories::obstacles::refuse_shared_volume;
@@ -49,7 +49,7 @@ pub(crate) fn work_with(parameters: &Parameters, resource: &str, ticket: u64, wi
     let Some(lock) = take_lock(data).map_err(failed)? else { return Ok(()) };
     if ticket == ARCHIVE {
         // An archive command that hangs must not look like a worker that does not exit.
-        return lock.without(|| unarchived::archive_unarchived(&instance)).map_err(failed);
+        return lock.without(|| by_command::archive_all(&instance)).map_err(failed);
     }
     let has_work = |phase| matches!(phase, Phase::Planned | Phase::Saved | Phase::Kept);
     let is_for_us = |marker: &Marker| has_work(marker.phase) && marker.ticket == ticket;

@@ -4,8 +4,7 @@
 //! follows it fetches the history of every number in between (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c).
 //!
 //! A promotion archives only its own history file, so the agent has the placeholders archived:
-//! [`crate::policy::election::placeholders`] decides when. An empty file in `archive_status` marks a file for archiving
-//! (pgarch.c).
+//! see [`crate::policy::archive::placeholders`].
 //!
 //! A server targets the newest timeline that has a history file (`findNewestTimeLine` in timeline.c). If its own WAL is
 //! not part of that history, it exits ("requested timeline is not a child of this server's history") or first replays
@@ -27,7 +26,6 @@ use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::control::ControlData;
 use crate::instance::files::io::{create_new, read_small};
-use crate::policy::election::placeholders::{HistoryFile, Status};
 use crate::sys::Deadline;
 use crate::types::{History, Lsn, Position, Stretch, Timeline};
 
@@ -50,82 +48,13 @@ pub fn write_placeholders(instance: &Instance, timelines: &[Timeline], deadline:
     )
 }
 
-/// The history files in `pg_wal`.
-///
-/// # Errors
-/// When the directory cannot be read.
-pub fn list(instance: &Instance) -> io::Result<Vec<HistoryFile>> {
-    let wal = instance.data_directory().join("pg_wal");
-    let names = file_names(&wal)?.into_iter();
-    Ok(names.filter_map(|name| Some(history_file(&wal, &name, number_of(&name)?))).collect())
-}
-
-/// Marks a history file for archiving.
-///
-/// # Errors
-/// When that cannot be written.
-pub fn archive_history(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
-    let status = instance.data_directory().join("pg_wal/archive_status");
-    let name = move |what: &str| status.join(format!("{number:08X}.history.{what}"));
-    let make = move || match fs::rename(name("aside"), name("ready")) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => create_new(&name("ready")).map(drop),
-        renamed => renamed,
-    };
-    as_owner::run(instance, make, deadline)
-}
-
-/// Removes the mark that says this history file is archived.
-///
-/// # Errors
-/// When that cannot be written.
-pub fn remove_archived_mark(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
-    let status = instance.data_directory().join(format!("pg_wal/archive_status/{number:08X}.history.done"));
-    as_owner::run(instance, move || fs::remove_file(status), deadline)
-}
-
-/// Hides a history file from the archiver for a while. The archiver looks only for names that end in `.ready`
-/// (pgarch.c).
-///
-/// # Errors
-/// When that cannot be written.
-pub fn set_history_aside(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
-    rename_status(instance, &Timeline(number).history_file(), "ready", "aside", deadline)
-}
-
-/// Marks a hidden history file as archived, so that the archiver skips it.
-///
-/// # Errors
-/// When that cannot be written.
-pub fn leave_history_to_archive(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
-    rename_status(instance, &Timeline(number).history_file(), "aside", "done", deadline)
-}
-
-pub(in crate::instance) fn rename_status(
-    instance: &Instance,
-    name: &str,
-    from: &str,
-    to: &str,
-    deadline: Deadline,
-) -> Result<(), AsOwnerError> {
-    let status = instance.data_directory().join("pg_wal/archive_status");
-    let [from, to] = [from, to].map(|what| status.join(format!("{name}.{what}")));
-    as_owner::run(instance, move || fs::rename(&from, &to), deadline)
-}
-
-pub(in crate::instance) fn number_of(name: &str) -> Option<u32> {
+pub(crate) fn number_of(name: &str) -> Option<u32> {
     let number = name.strip_suffix(".history").filter(|number| number.len() == 8)?;
     u32::from_str_radix(number, 16).ok()
 }
 
-fn history_file(wal: &Path, name: &str, number: u32) -> HistoryFile {
-    let has = |what: &str| wal.join("archive_status").join(format!("{name}.{what}")).exists();
-    let known = [("done", Status::Done), ("ready", Status::Ready), ("aside", Status::Aside)];
-    let status = known.into_iter().find(|(what, _)| has(what)).map_or(Status::Unknown, |(_, status)| status);
-    HistoryFile { number, is_placeholder: is_placeholder(&wal.join(name)), status }
-}
-
 /// Whether a history file is a placeholder, possibly half-written.
-pub(in crate::instance) fn is_placeholder(path: &Path) -> bool {
+pub(crate) fn is_placeholder(path: &Path) -> bool {
     read_small(path).is_ok_and(|text| TEXT.starts_with(&text))
 }
 
@@ -214,6 +143,12 @@ fn misleading(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Vec<PathBuf
     let away = younger.into_iter().take_while(|(timeline, _)| !leads_there(*timeline));
     Ok(away.map(|(_, name)| pg_wal.join(name)).collect())
 }
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::archive::{
+    archive_history, leave_history_to_archive, list, remove_archived_mark, set_history_aside,
+};
 
 #[cfg(test)]
 mod tests {

@@ -1,147 +1,183 @@
-//! Which WAL does the archive have, and what must a new primary archive for its predecessor?
+//! Which WAL does the archive have? The primary keeps this account, and every node has a copy.
 //!
-//! | a file of an earlier timeline | the new primary |
+//! | a file before the segment that the primary writes | is |
 //! |---|---|
-//! | is within the extent | leaves it |
-//! | is beyond it, and in `pg_wal` | archives it, though the archive may have got it since the extent was published |
-//! | is beyond it, and gone | reports a gap, and the extent begins anew after it |
-//!
-//! A gap ends when the archive delivers its segments, or a base backup begins after it.
+//! | has left the primary's archiver, or was found to be a duplicate | archived: every node may forget it |
+//! | is on the primary, and not archived yet | waiting |
+//! | is neither, and the newest base backup needs it | a gap |
+//! | is neither, and older | unknown: a node that keeps it has it archived, at worst as a duplicate |
 
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
-
+use super::files::{Ranges, WalFile, WalSet};
 use crate::types::{History, Lsn, Position, Timeline};
 
-/// A file that a restore needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum WalFile {
-    History(Timeline),
-    Segment { timeline: Timeline, begin: Lsn },
-}
+/// How many ranges of a set are published. Files that drop out count as unknown, or as a gap.
+pub(crate) const MOST_RANGES: usize = 24;
 
-impl WalFile {
-    pub(crate) fn timeline(self) -> Timeline {
-        match self {
-            WalFile::History(timeline) | WalFile::Segment { timeline, .. } => timeline,
-        }
-    }
-
-    /// Where a segment begins.
-    pub(crate) fn begin(self) -> Option<Lsn> {
-        match self {
-            WalFile::History(_) => None,
-            WalFile::Segment { begin, .. } => Some(begin),
-        }
-    }
-}
-
-/// The archive has the segments between two positions, and the history files after the first timeline up to the
-/// second. Both positions are those of a segment's beginning.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Extent {
-    pub from: Position,
-    pub until: Position,
-    /// The segments from here up to `from` may be missing.
-    pub gap: Option<Lsn>,
-    /// The segment that begins here was refused as a duplicate, and may be in the archive only in part.
-    pub unverified: Option<Lsn>,
+    /// The primary's timeline, and the beginning of the segment that it writes.
+    pub reached: Position,
+    /// A restore needs the history files of later timelines, and the segments from this position on.
+    pub needed: Position,
+    pub archived: WalSet,
+    pub waiting: WalSet,
+    /// Standbys retain the WAL from here on.
+    pub retain_from: Lsn,
+}
+
+/// What the primary finds in its `pg_wal`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Queue<'a> {
+    pub reached: Position,
+    /// The files that the archiver has yet to send, and those that are set aside.
+    pub waiting: &'a [WalFile],
+    /// Those of them that wait for an administrator. Standbys would retain all later WAL with them, for days.
+    pub refused: &'a [WalFile],
+    /// The bytes of a segment.
+    pub size: u64,
 }
 
 impl Extent {
-    /// That of a primary which has inherited none. It has `reached` a segment, and these files are `waiting`.
-    pub(crate) fn first(waiting: &[WalFile], reached: Position) -> Extent {
-        let origin = Position { timeline: Timeline(1), end: Lsn(0) };
-        let until =
-            Extent { from: origin, until: origin, gap: None, unverified: None }.advanced(waiting, reached).until;
-        Extent { from: until, until, gap: None, unverified: None }
-    }
-
-    /// Grown up to the oldest of the `waiting` files. One that it has passed already does not shrink it.
-    pub(crate) fn advanced(self, waiting: &[WalFile], reached: Position) -> Extent {
-        let mut until = reached;
-        for file in waiting {
+    /// That of a primary which has inherited none. It knows only of its own timeline, and of what waits.
+    pub(crate) fn first(queue: Queue<'_>) -> Extent {
+        let mut needed = Position { timeline: Timeline(queue.reached.timeline.0.max(2) - 1), end: queue.reached.end };
+        for file in queue.waiting {
             match *file {
-                WalFile::History(timeline) if timeline > self.until.timeline => {
-                    until.timeline = until.timeline.min(Timeline(timeline.0 - 1));
-                }
-                WalFile::Segment { begin, .. } if begin >= self.until.end => until.end = until.end.min(begin),
-                WalFile::History(_) | WalFile::Segment { .. } => {}
+                WalFile::History(timeline) => needed.timeline = needed.timeline.min(Timeline(timeline.0.max(2) - 1)),
+                WalFile::Segment { begin, .. } => needed.end = needed.end.min(begin),
             }
         }
-        until.end = until.end.max(self.until.end);
-        Extent { until, ..self }
+        let nothing = WalSet::default();
+        let start =
+            Extent { reached: needed, needed, archived: nothing.clone(), waiting: nothing, retain_from: needed.end };
+        start.advanced(queue)
     }
 
-    /// Whether the archive has this file of the primary's history.
-    pub(crate) fn has(self, file: WalFile) -> bool {
-        match file {
-            WalFile::History(timeline) => self.from.timeline < timeline && timeline <= self.until.timeline,
-            WalFile::Segment { begin, .. } => self.from.end <= begin && begin < self.until.end,
+    /// A file that the primary has written or had waiting, and that no longer waits, is archived.
+    pub(crate) fn advanced(mut self, queue: Queue<'_>) -> Extent {
+        let reached = Position { timeline: queue.reached.timeline, end: queue.reached.end.max(self.reached.end) };
+        let written = WalSet {
+            histories: timelines(self.reached.timeline, reached.timeline),
+            segments: Ranges::of(self.reached.end.0..reached.end.0),
+        };
+        let waiting = WalSet::of(queue.waiting.iter().copied(), queue.size);
+        self.archived = self.archived.with(&written.with(&self.waiting).without(&waiting));
+        self.archived.keep_newest(MOST_RANGES);
+        let is_due = |file: &&WalFile| !queue.refused.contains(file) && !self.archived.has(**file);
+        let due = queue.waiting.iter().filter(is_due).filter_map(|file| file.begin());
+        self.retain_from = due.chain([reached.end]).min().unwrap_or(reached.end);
+        self.reached = reached;
+        self.waiting = waiting.without(&self.archived);
+        self.waiting.keep_newest(MOST_RANGES);
+        self
+    }
+
+    /// What a promoted standby with this history knows. The last primary may have archived WAL beyond the fork, which no
+    /// longer counts, and what waited there does not wait here.
+    pub(crate) fn inherited(mut self, history: &History, size: u64) -> Extent {
+        let (own, floor) = (history.last(), |position: Lsn| Lsn(position.segment_at(size) * size));
+        if let Some(fork) = history.stretches().iter().find(|stretch| stretch.timeline > self.reached.timeline) {
+            self.archived.segments.remove(&(floor(fork.begin).0..u64::MAX));
+            self.needed.end = self.needed.end.min(floor(fork.begin));
+        }
+        self.reached = Position { timeline: Timeline(own.timeline.0.max(2) - 1), end: floor(own.begin) };
+        Extent { waiting: WalSet::default(), retain_from: self.reached.end, ..self }
+    }
+
+    /// Whether the archive has this file of the primary's history. Nothing is known of later timelines.
+    pub(crate) fn has(&self, file: WalFile) -> bool {
+        file.timeline() <= self.reached.timeline && self.archived.has(file)
+    }
+
+    /// The files that a restore needs, and that neither the archive nor the primary has.
+    pub(crate) fn missing(&self) -> WalSet {
+        let needed = WalSet {
+            histories: timelines(self.needed.timeline, self.reached.timeline),
+            segments: Ranges::of(self.needed.end.0..self.reached.end.0),
+        };
+        needed.without(&self.archived).without(&self.waiting)
+    }
+
+    /// Positions in the first and the last missing segment.
+    pub(crate) fn gap(&self) -> Option<(Lsn, Lsn)> {
+        let missing = self.missing().segments;
+        Some((Lsn(missing.all().first()?.start), Lsn(missing.all().last()?.end - 1)))
+    }
+
+    /// A restore of a backup that began at `start` needs no earlier WAL. The missing files do not become archived by
+    /// that: a node that returns with them still has them sent, for the sake of older backups.
+    pub(crate) fn after_backup(mut self, start: Lsn) -> Extent {
+        let missing = self.missing().segments;
+        if let Some(last) = missing.all().iter().rfind(|range| range.end <= start.0) {
+            self.needed.end = Lsn(last.end);
+        }
+        self
+    }
+}
+
+/// The timelines after one, up to another.
+fn timelines(after: Timeline, up_to: Timeline) -> Ranges {
+    Ranges::of(u64::from(after.0) + 1..u64::from(up_to.0) + 1)
+}
+
+/// The part of an extent that 0.4.0 reads: one stretch of archived WAL, and where a gap before that begins.
+#[derive(Clone, Copy)]
+struct Outline {
+    from: Position,
+    until: Position,
+    gap: Option<Lsn>,
+    /// Only 0.4.0 writes it: a segment that it has skipped unchecked, and that the archive may have only in part.
+    unverified: Option<Lsn>,
+}
+
+impl Outline {
+    fn of(extent: &Extent) -> Outline {
+        let Extent { needed, archived, retain_from, .. } = extent;
+        let histories = archived.histories.around(u64::from(needed.timeline.0) + 1);
+        let last = histories.and_then(|range| u32::try_from(range.end - 1).ok()).map_or(needed.timeline, Timeline);
+        let stretch = retain_from.0.checked_sub(1).and_then(|last| archived.segments.around(last));
+        let from = stretch.map_or(*retain_from, |range| Lsn(range.start));
+        let lacking = Ranges::of(needed.end.0..from.0).without(&archived.segments);
+        Outline {
+            from: Position { timeline: needed.timeline, end: from },
+            until: Position { timeline: last, end: *retain_from },
+            gap: lacking.all().first().map(|range| Lsn(range.start)),
+            unverified: None,
         }
     }
 
-    /// After the segments of the gap that begin before `found` have turned up in the archive.
-    pub(crate) fn with_gap_from(self, found: Lsn) -> Extent {
-        Extent { gap: self.gap.map(|gap| gap.max(found)).filter(|gap| *gap < self.from.end), ..self }
-    }
-
-    /// A restore of a backup that began at `start` needs no earlier WAL.
-    pub(crate) fn after_backup(self, start: Lsn) -> Extent {
-        Extent { gap: self.gap.filter(|_| start < self.from.end), ..self }
-    }
-}
-
-/// What a promoted standby takes over from the last primary.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Inheritance {
-    pub extent: Extent,
-    pub to_archive: Vec<WalFile>,
-}
-
-/// The complete segments between two positions, as a restore along this history asks for them.
-pub(crate) fn segments(history: &History, from: Lsn, until: Lsn, size: u64) -> impl Iterator<Item = WalFile> + '_ {
-    (from.segment_at(size)..until.segment_at(size)).map(move |number| WalFile::Segment {
-        timeline: history.timeline_at(Lsn((number + 1) * size)),
-        begin: Lsn(number * size),
-    })
-}
-
-/// `history` is the new primary's. The last primary may have archived WAL beyond the fork, which no longer counts.
-pub(crate) fn inherit(known: Extent, history: &History, size: u64, is_here: impl Fn(WalFile) -> bool) -> Inheritance {
-    let own = history.last();
-    let later = history.stretches().iter().filter(|stretch| stretch.timeline > known.until.timeline);
-    let mut extent = known;
-    if let Some(fork) = later.clone().next() {
-        extent.until.end = extent.until.end.min(Lsn(fork.begin.segment_at(size) * size));
-        extent.from.end = extent.from.end.min(extent.until.end);
-        extent = extent.with_gap_from(Lsn(0));
-        extent.unverified = extent.unverified.filter(|begin| begin.0 + size <= fork.begin.0);
-    }
-    let earlier = later.filter(|stretch| stretch.timeline < own.timeline);
-    let mut to_archive: Vec<_> = earlier.map(|stretch| WalFile::History(stretch.timeline)).collect();
-    to_archive.retain(|file| is_here(*file));
-    for file in segments(history, extent.until.end, own.begin, size) {
-        if is_here(file) {
-            to_archive.push(file);
-        } else if let Some(begin) = file.begin() {
-            extent.gap = extent.gap.or(Some(begin));
-            extent.from.end = Lsn(begin.0 + size);
-            extent.until.end = extent.from.end;
+    fn extent(self) -> Extent {
+        let Outline { from, until, gap, unverified } = self;
+        let mut segments = Ranges::of(from.end.0..until.end.0);
+        if let Some(Lsn(begin)) = unverified {
+            segments.remove(&(begin..begin.saturating_add(1)));
+        }
+        Extent {
+            reached: until,
+            needed: Position { timeline: from.timeline, end: gap.unwrap_or(from.end) },
+            archived: WalSet { histories: timelines(from.timeline, until.timeline), segments },
+            waiting: WalSet::default(),
+            retain_from: until.end,
         }
     }
-    Inheritance { extent, to_archive }
 }
 
-/// `<timeline> <lsn> <timeline> <lsn> <lsn of the gap, or -> [<lsn of the unverified segment>]`. Further words are ignored.
+/// `<timeline> <lsn> <timeline> <lsn> <lsn of a gap, or ->` is the [`Outline`]. If that does not say everything,
+/// `- <timeline reached> <lsn reached> <lsn needed> archived=<set> waiting=<set>` follows. Further words are ignored.
 impl fmt::Display for Extent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extent { from, until, gap, unverified } = self;
-        let gap = gap.map_or("-".to_owned(), |gap| gap.to_string());
+        let outline = Outline::of(self);
+        let (from, until) = (outline.from, outline.until);
+        let gap = outline.gap.map_or("-".to_owned(), |gap| gap.to_string());
         write!(f, "{} {} {} {} {gap}", from.timeline, from.end, until.timeline, until.end)?;
-        unverified.map_or(Ok(()), |begin| write!(f, " {begin}"))
+        if outline.extent() == *self {
+            return Ok(());
+        }
+        let Extent { reached, needed, archived, waiting, .. } = self;
+        write!(f, " - {} {} {} archived={archived} waiting={waiting}", reached.timeline, reached.end, needed.end)
     }
 }
 
@@ -149,15 +185,25 @@ impl FromStr for Extent {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let [first, from, last, until, gap, ..] = text.split_whitespace().collect::<Vec<_>>()[..] else {
-            return Err(());
-        };
+        let words: Vec<_> = text.split_whitespace().collect();
+        let [first, from, last, until, gap, rest @ ..] = &words[..] else { return Err(()) };
         let position = |timeline: &str, end: &str| {
             Ok(Position { timeline: timeline.parse().map_err(drop)?, end: end.parse().map_err(drop)? })
         };
-        let gap = if gap == "-" { None } else { Some(gap.parse().map_err(drop)?) };
-        let unverified = text.split_whitespace().nth(5).and_then(|word| word.parse().ok());
-        Ok(Extent { from: position(first, from)?, until: position(last, until)?, gap, unverified })
+        let outline = Outline {
+            from: position(first, from)?,
+            until: position(last, until)?,
+            gap: if *gap == "-" { None } else { Some(gap.parse().map_err(drop)?) },
+            unverified: rest.first().and_then(|word| word.parse().ok()),
+        };
+        let [_, timeline, end, needed, archived, waiting, ..] = rest else { return Ok(outline.extent()) };
+        Ok(Extent {
+            reached: position(timeline, end)?,
+            needed: position(first, needed)?,
+            archived: archived.strip_prefix("archived=").ok_or(())?.parse()?,
+            waiting: waiting.strip_prefix("waiting=").ok_or(())?.parse()?,
+            retain_from: outline.until.end,
+        })
     }
 }
 
@@ -175,53 +221,81 @@ mod tests {
         WalFile::Segment { timeline: Timeline(timeline), begin: Lsn(number * SIZE) }
     }
 
-    fn up_to(until: Position) -> Extent {
-        Extent { from: at(1, 2), until, gap: None, unverified: None }
+    fn queue(reached: Position, waiting: &[WalFile]) -> Queue<'_> {
+        Queue { reached, waiting, refused: &[], size: SIZE }
     }
 
     fn history() -> History {
         "1@0/0 3@0/6000100 4@0/9000000".parse().unwrap()
     }
 
+    fn inherited(published: &str) -> Extent {
+        published.parse::<Extent>().unwrap().inherited(&history(), SIZE)
+    }
+
+    fn missing(extent: &Extent) -> Vec<WalFile> {
+        extent.missing().files(&history(), SIZE).collect()
+    }
+
     #[test]
-    fn a_new_primary_archives_what_a_restore_would_ask_for() {
-        let inherited = inherit(up_to(at(1, 5)), &history(), SIZE, |_| true);
-        let files = [WalFile::History(Timeline(3)), segment(1, 5), segment(3, 6), segment(3, 7), segment(3, 8)];
-        assert_eq!(inherited, Inheritance { extent: up_to(at(1, 5)), to_archive: files.to_vec() });
+    fn a_new_primary_misses_what_a_restore_would_ask_for() {
+        let histories = [3, 2].map(|number| WalFile::History(Timeline(number)));
+        let segments = [segment(1, 5), segment(3, 6), segment(3, 7), segment(3, 8)];
+        assert_eq!(missing(&inherited("1 0/2000000 1 0/5000000 -")), [&histories[..], &segments].concat());
     }
 
     #[test]
     fn what_was_archived_beyond_the_fork_does_not_count() {
-        let inherited = inherit(up_to(at(3, 12)), &history(), SIZE, |_| true);
-        assert_eq!(inherited, Inheritance { extent: up_to(at(3, 9)), to_archive: Vec::new() });
+        let extent = inherited("1 0/2000000 3 0/C000000 -").advanced(queue(at(4, 10), &[segment(4, 9)]));
+        assert_eq!([segment(3, 8), segment(4, 9)].map(|file| extent.has(file)), [true, false]);
+        assert_eq!((extent.gap(), extent.retain_from), (None, at(4, 9).end));
     }
 
     #[test]
-    fn segments_that_are_gone_are_a_gap_until_they_turn_up_or_a_backup_follows() {
-        let Inheritance { extent, to_archive } =
-            inherit(up_to(at(3, 6)), &history(), SIZE, |file| file == segment(3, 8));
-        assert_eq!((extent.gap, extent.from.end, to_archive), (Some(at(3, 6).end), at(3, 8).end, vec![segment(3, 8)]));
-        let extent = extent.advanced(&[], at(4, 10));
-        assert_eq!([7, 8, 9, 10].map(|number| extent.has(segment(3, number))), [false, true, true, false]);
-        assert_eq!([7, 8].map(|number| extent.with_gap_from(at(3, number).end).gap), [Some(at(3, 7).end), None]);
-        assert_eq!([7, 8].map(|number| extent.after_backup(at(3, number).end).gap), [extent.gap, None]);
+    fn what_waited_on_the_last_primary_is_not_taken_for_archived() {
+        let last = Extent::first(queue(at(3, 8), &[segment(3, 6), segment(3, 7)]));
+        let extent = inherited(&last.to_string()).advanced(queue(at(4, 9), &[segment(3, 8)]));
+        assert_eq!(missing(&extent), [segment(3, 6), segment(3, 7)]);
     }
 
     #[test]
-    fn the_extent_ends_at_the_oldest_file_that_waits() {
-        let waiting = [segment(1, 3), segment(3, 7), segment(4, 9), WalFile::History(Timeline(4))];
-        assert_eq!(up_to(at(3, 6)).advanced(&waiting, at(4, 10)), up_to(at(3, 7)));
-        assert_eq!(up_to(at(3, 6)).advanced(&[], at(4, 10)), up_to(at(4, 10)));
-        let first = Extent::first(&waiting, at(4, 10));
-        assert_eq!((first.from, first.until), (at(3, 3), at(3, 3)));
+    fn a_base_backup_ends_a_gap_and_archives_nothing() {
+        let extent = inherited("1 0/2000000 3 0/6000000 -").advanced(queue(at(4, 9), &[segment(3, 8)]));
+        let extent = extent.advanced(queue(at(4, 10), &[]));
+        assert_eq!([7, 8].map(|number| extent.has(segment(3, number))), [false, true]);
+        assert_eq!(extent.clone().after_backup(at(3, 7).end).gap(), Some((at(3, 6).end, Lsn(8 * SIZE - 1))));
+        let extent = extent.after_backup(at(3, 8).end);
+        assert_eq!((extent.gap(), extent.has(segment(3, 7))), (None, false));
     }
 
     #[test]
-    fn an_unverified_segment_is_inherited_unless_it_lies_beyond_the_fork() {
-        for (number, stays) in [(8, true), (9, false)] {
-            let known = Extent { unverified: Some(at(3, number).end), ..up_to(at(3, 12)) };
-            let published = known.to_string().parse().unwrap();
-            assert_eq!(inherit(published, &history(), SIZE, |_| true).extent.unverified.is_some(), stays, "{number}");
-        }
+    fn standbys_retain_from_the_oldest_file_that_needs_no_administrator() {
+        let waiting = [segment(3, 7), segment(4, 11)];
+        let before = inherited("1 0/2000000 3 0/7000000 -").advanced(queue(at(4, 9), &[segment(3, 7), segment(3, 8)]));
+        assert_eq!(before.clone().advanced(queue(at(4, 12), &waiting)).retain_from, at(3, 7).end);
+        let extent = before.advanced(Queue { refused: &waiting[..1], ..queue(at(4, 12), &waiting) });
+        assert_eq!((extent.retain_from, extent.gap(), extent.has(segment(3, 7))), (at(4, 11).end, None, false));
+
+        // 0.4.0 reads the first five words, and must not take the refused file for archived.
+        let text = extent.to_string();
+        assert!(text.starts_with("1 0/8000000 4 0/B000000 0/7000000 - "), "{text}");
+        assert_eq!(text.parse(), Ok(extent));
+    }
+
+    #[test]
+    fn a_healthy_archive_has_the_text_of_the_last_release() {
+        let extent = Extent::first(queue(at(1, 3), &[])).advanced(queue(at(1, 7), &[]));
+        assert_eq!(extent.to_string(), "1 0/3000000 1 0/7000000 -");
+    }
+
+    #[test]
+    fn what_the_last_release_has_skipped_unchecked_is_missing() {
+        assert_eq!(missing(&inherited("1 0/2000000 3 0/9000000 - 0/7000000")), [segment(3, 7)]);
+    }
+
+    #[test]
+    fn an_older_primary_vouches_for_no_later_timeline() {
+        let extent: Extent = "1 0/2000000 1 0/C000000 -".parse().unwrap();
+        assert_eq!([segment(1, 5), segment(3, 7)].map(|file| extent.has(file)), [true, false]);
     }
 }

@@ -1,12 +1,26 @@
 //! Keeping the WAL archive whole across a promotion.
 //!
 //! With `archive_mode=on` only the primary archives, and its standbys mark all that they receive as archived
-//! (`XLogArchiveForceDone` in walreceiver.c). What a lost primary had not archived would never be. So the primary
-//! publishes the [`extent`] of the archive, the standbys [retain](retention) the WAL beyond it, and a promoted standby
-//! hands that to its archiver, which must get past [`duplicates`].
+//! (`XLogArchiveForceDone` in walreceiver.c). What a former primary had not archived would never be.
+//!
+//! There is one sender, the primary's archiver, and only its success lets a node forget a file. The primary publishes
+//! what the archive has, the [`extent`]. A file of an earlier timeline that is not in it gets to the archiver so:
+//!
+//! | the file | is kept | until |
+//! |---|---|---|
+//! | is in the new primary's `pg_wal` | there, marked `.ready` | the archiver has sent it |
+//! | is refused by the archive | in the primary's `pg_wal/unarchived`, out of the archiver's way | a later offer succeeds, or its [`refusal`] shows a duplicate |
+//! | is on a standby | by its slots or `wal_keep_size`; see [`retention`] | the extent has it; the primary fetches what it lacks |
+//! | is on a former primary | in its `pg_wal/unarchived` | the same |
+//! | is on no node | | a base backup ends the warning of a gap |
+//!
+//! Only where no primary publishes an extent, as at a standby site, does a former primary run `archive_command` itself.
 
-pub(crate) mod duplicates;
+pub(crate) mod command;
 pub(crate) mod extent;
+pub(crate) mod files;
+pub(crate) mod placeholders;
+pub(crate) mod refusal;
 pub(crate) mod retention;
 
 use serde::{Deserialize, Serialize};

@@ -4,10 +4,26 @@
 //! |---|---|
 //! | has slots | by those, which are not advanced past that WAL; the bounds of any slot apply |
 //! | has none | by the `wal_keep_size` that a primary has for a node that is behind |
+//!
+//! It also offers the primary what that lacks, and retains it until the archive has it.
 
+use super::extent::{Extent, MOST_RANGES};
+use super::files::{WalFile, WalSet};
 use crate::policy::slots::plan::Step;
 use crate::policy::slots::view::own_slots;
 use crate::types::{Lsn, Slot};
+
+/// The files that the primary is to fetch from a standby.
+///
+/// Those that are `set_aside` were never archived by this node, so they count even if no backup is known to need them.
+pub(crate) fn to_offer(extent: &Extent, set_aside: &[WalFile], in_wal: &[WalFile], size: u64) -> WalSet {
+    let missing = extent.missing();
+    let needed = in_wal.iter().filter(|file| missing.has(**file));
+    let mut offer = WalSet::of(set_aside.iter().chain(needed).copied(), size);
+    offer = offer.without(&extent.archived).without(&extent.waiting);
+    offer.keep_newest(MOST_RANGES);
+    offer
+}
 
 /// Keeps the steps from releasing the WAL from `unarchived` on.
 ///
@@ -31,7 +47,7 @@ pub(crate) fn hold_back(steps: Vec<Step>, slots: &[Slot], unarchived: Lsn) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::SlotName;
+    use crate::types::{SlotName, Timeline};
 
     /// Where slots at these positions are once all were to advance to 90.
     fn after(positions: [u64; 2], unarchived: u64) -> [u64; 2] {
@@ -53,6 +69,16 @@ mod tests {
             moved[usize::from(name == names[1])] = to.0;
         }
         moved
+    }
+
+    #[test]
+    fn a_standby_offers_what_the_primary_lacks() {
+        let segment = |number: u64| WalFile::Segment { timeline: Timeline(1), begin: Lsn(number << 24) };
+        let text = "1 0/8000000 1 0/8000000 0/6000000 - 1 0/9000000 0/4000000 \
+                    archived=0/4000000-0/6000000 waiting=0/8000000-0/9000000";
+        let in_wal: Vec<_> = (3..9).map(segment).collect();
+        let offer = to_offer(&text.parse().unwrap(), &[1, 5, 8].map(segment), &in_wal, 1 << 24);
+        assert_eq!(offer.to_string(), "0/1000000-0/2000000,0/6000000-0/8000000");
     }
 
     #[test]

@@ -13,7 +13,6 @@ pub mod followers;
 pub mod origin;
 pub(crate) mod overruling;
 pub mod patience;
-pub mod placeholders;
 pub mod rules;
 pub mod scores;
 pub mod stopped;
@@ -26,6 +25,8 @@ pub use self::{
     ballots as unreadable, candidacy as absence, catch_up as refetch, coverage as confirmed, rules as grounds,
     scores as correction, scores as insistence,
 };
+#[doc(hidden)]
+pub use crate::compat::placeholders;
 #[doc(hidden)]
 pub mod doubt {
     pub use crate::policy::election::candidacy::{DoubtFacts as Facts, doubts_in_minority, doubts_on_return};

@@ -4,6 +4,7 @@
 use super::facts::Facts;
 use crate::policy::constraints::element;
 use crate::policy::overview::pacemaker::FailedAction;
+use crate::policy::warnings::{ArchiveCause, Backlog};
 use crate::types::{NodeName, PSQL_OPTIONS, Role, as_user, for_shell};
 
 /// Where no command is safe without a decision.
@@ -77,4 +78,25 @@ pub(crate) fn listen_everywhere(facts: &Facts) -> String {
 pub(crate) fn listen_everywhere_now(facts: &Facts, node: &NodeName, role: Option<Role>) -> String {
     let how = if role == Some(Role::Primary) { " --in-place" } else { "" };
     format!("{} && {}", listen_everywhere(facts), facts.own(&format!("restart{how} {node}")))
+}
+
+/// Only the administrator can mend an archive. The command shows what is wrong with it.
+pub(super) fn about_archiver(facts: &Facts, backlog: &Backlog) -> String {
+    let log = for_shell(&backlog.log);
+    match backlog.cause {
+        ArchiveCause::NoCommand => "man pgbaton-backups".to_owned(),
+        // What the command has printed precedes the server's line about it.
+        ArchiveCause::Fails => format!("grep -ai -B2 archiv -- {log} | tail -20"),
+        ArchiveCause::Hangs => {
+            format!(
+                "ps -ww --forest -o pid,etime,args -u {} | grep -A3 archiver",
+                for_shell(&facts.parameters.system_user)
+            )
+        }
+        ArchiveCause::Slow => {
+            psql(facts, &["SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver"])
+        }
+        ArchiveCause::SetAside if backlog.log.is_empty() => "man pgbaton-archive".to_owned(),
+        ArchiveCause::SetAside => format!("cat -- {log}"),
+    }
 }

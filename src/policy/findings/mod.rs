@@ -12,6 +12,7 @@
 //! The rules about the setup are in [`crate::policy::doctor`].
 
 pub(crate) mod access;
+mod archive;
 mod changes;
 mod cluster;
 pub(crate) mod cures;

@@ -8,7 +8,9 @@ use super::row::Step::{
     TakeOver, Vote,
 };
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
-use super::{access, changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
+use super::{
+    access, archive, changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings,
+};
 use crate::policy::doctor::{
     clients, corosync, fencing, former_manager, hba, node, operations, pacemaker, pgbouncer, postgresql, replication,
     site, unlogged, zones,
@@ -184,8 +186,8 @@ pub(crate) static TABLE: &[Row] = &[
     issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
     issue("scheduled", changes::scheduled, "no scheduled command that has failed or cannot run"),
     // Warnings before an outage.
-    issue("archive-gap", warnings::archive_gaps, "an archive that no failover has left a gap in"),
-    issue("archive-behind", warnings::archive, "no WAL that waits long for the archive"),
+    issue("archive-gap", archive::gaps, "an archive that no failover has left a gap in"),
+    issue("archive-behind", archive::behind, "no WAL that waits long for the archive"),
     issue("slot-retains", warnings::slots, "no unused slot that retains WAL"),
     issue("slot-stops-vacuum", warnings::old_xmins, "no unused slot with an old xmin"),
     issue("low-space", warnings::space, "free space and inodes for the data, the WAL and the tablespaces"),

@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use super::cures::{identifier, psql};
+use super::cures::{about_archiver, identifier, psql};
 use super::facts::Facts;
 use super::sheet::{Checked, Finding, Grade, Sheet};
 use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::setup::configuration::joining_slot;
 use crate::policy::warnings::{
-    ArchiveCause, ArchiveGap, Backlog, Holder, Lack, NotLoadedCause, OldXmin, Purpose, Report, Shortage, SlotUse,
-    Unnamed, Warning, is_much,
+    Holder, Lack, NotLoadedCause, OldXmin, Purpose, Report, Shortage, SlotUse, Unnamed, Warning, is_much,
 };
 use crate::types::{Moment, NodeName, SlotName, for_shell, listed, quoted, size, span};
 
@@ -22,82 +21,14 @@ fn reports(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Report)> {
     facts.forewarnings.reports.iter().filter(move |(node, _)| runs(node))
 }
 
-fn warnings(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Warning)> {
+pub(super) fn warnings(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Warning)> {
     reports(facts).flat_map(|(node, report)| report.current(facts.overview.at).iter().map(move |it| (node, it)))
 }
 
 /// Ends a rule that lacks the reports.
-fn require_reports(facts: &Facts) -> Checked {
+pub(super) fn require_reports(facts: &Facts) -> Checked {
     facts.require_reports()?;
     facts.forewarnings.unread.as_ref().map_or(Ok(()), |why| Err(why.into()))
-}
-
-pub(super) fn archive(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    require_reports(facts)?;
-    for (node, warning) in warnings(facts) {
-        let Warning::ArchiveBehind(backlog) = warning else { continue };
-        let cause = match backlog.cause {
-            ArchiveCause::NoCommand => format!("archive_mode is on, but archive_command is not set on {node}"),
-            ArchiveCause::Fails => format!("archiving fails on {node}"),
-            ArchiveCause::Hangs => format!("archiving hangs on {node}"),
-            ArchiveCause::Slow => format!("archiving does not keep up on {node}"),
-            ArchiveCause::SetAside => format!("{node} cannot archive the WAL that it wrote as the primary"),
-        };
-        let waited = span(facts.overview.at.since(Moment(backlog.since)));
-        let Backlog { oldest, bytes, .. } = backlog;
-        let is_aside = backlog.cause == ArchiveCause::SetAside;
-        let effect = if is_aside { "the archive may have a gap" } else { "the volume will fill up" };
-        let cause = format!("{cause}: {} of WAL waits, {oldest} for {waited}; {effect}", size(*bytes));
-        sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
-    }
-    Ok(())
-}
-
-pub(super) fn archive_gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    require_reports(facts)?;
-    for (node, warning) in warnings(facts) {
-        if let Warning::ArchiveGap(ArchiveGap { first, last }) = warning {
-            let cause = format!(
-                "the archive may lack the segments {first} to {last}, which a former primary did not archive and \
-                 {node} does not have; no restore would get past them; take a new base backup on the primary"
-            );
-            sheet.warn(cause).see("man pgbaton-backups");
-        } else if let Warning::ArchivedUnverified(name) = warning {
-            let cause = format!(
-                "a former primary may have archived only a part of {name}, and then no restore would get past it; take \
-                 a new base backup on the primary, or have restore_command deliver that file on {node} within 2 s"
-            );
-            sheet.warn(cause).see("man pgbaton-backups");
-        } else if let Warning::ArchivedInPart(name) = warning {
-            let cause = format!(
-                "the archive has only a part of {name}, and refuses the whole file from {node}; no restore would get \
-                 past it; move that part out of the archive"
-            );
-            sheet.warn(cause).see("man pgbaton-backups");
-        }
-    }
-    Ok(())
-}
-
-/// Only the administrator can mend an archive. The command shows what is wrong with it.
-fn about_archiver(facts: &Facts, backlog: &Backlog) -> String {
-    let log = for_shell(&backlog.log);
-    match backlog.cause {
-        ArchiveCause::NoCommand => "man pgbaton-backups".to_owned(),
-        // What the command has printed precedes the server's line about it.
-        ArchiveCause::Fails => format!("grep -ai -B2 archiv -- {log} | tail -20"),
-        ArchiveCause::Hangs => {
-            format!(
-                "ps -ww --forest -o pid,etime,args -u {} | grep -A3 archiver",
-                for_shell(&facts.parameters.system_user)
-            )
-        }
-        ArchiveCause::Slow => {
-            psql(facts, &["SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver"])
-        }
-        ArchiveCause::SetAside if backlog.log.is_empty() => "man pgbaton-rejoin".to_owned(),
-        ArchiveCause::SetAside => format!("cat -- {log}"),
-    }
 }
 
 /// The primary has just been asked, so its answer replaces what its monitor has seen up to a minute ago.

@@ -1,7 +1,3 @@
-//! The WAL archive and a node that comes back.
-//!
-//! # Restoring from it
-//!
 //! Does a standby catch up from its archive?
 //!
 //! A standby that needs WAL which the primary no longer has is not lost if `restore_command` fetches it. Then it is
@@ -14,22 +10,6 @@
 //! | is set | made progress since the last observation, or was not observed before | catches up |
 //! | is set | made no progress for less than [`PATIENCE`] | may be fetching a segment, or the archive is unavailable: is left alone |
 //! | is set | made no progress for longer | cannot catch up: the archive lacks what it needs |
-//!
-//! # WAL that is not archived yet
-//!
-//! What becomes of WAL that a primary had not archived yet when it was lost or demoted?
-//!
-//! With `archive_mode=on` no other node archives it: standbys mark whatever they receive as archived
-//! (`XLogArchiveForceDone` in walreceiver.c). And the old primary, now a standby, removes it at its next restartpoint,
-//! archived or not (`XLogArchiveCheckDone` in xlogarchive.c). So the agent sets it aside before it starts the server as
-//! a standby. Then:
-//!
-//! | `archive_mode` | the server | what is set aside |
-//! |---|---|---|
-//! | `on` | is a standby that streams, so that all of its WAL is the primary's | is archived |
-//! | `on` | is a standby that does not | waits: it may lie beyond a fork |
-//! | `on`, `always` | has an archiver: as a primary, or as a standby with `always` | is given back to that |
-//! | `off` | | waits: nobody wants an archive |
 
 use std::time::Duration;
 
@@ -82,46 +62,11 @@ pub fn from_archive(look: &Look, before: Option<Before>) -> FromArchive {
     }
 }
 
-/// What is to be done with what is set aside.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UnarchivedStep {
-    /// Nothing now.
-    Wait,
-    /// Archive it.
-    Archive,
-    /// Give it back to the server's archiver.
-    GiveBack,
-}
-
-/// Decides, with `archive_mode` as the server has it.
-#[must_use]
-pub fn unarchived_step(mode: &str, is_primary: bool, streams: bool) -> UnarchivedStep {
-    match mode {
-        "off" => UnarchivedStep::Wait,
-        _ if is_primary || mode == "always" => UnarchivedStep::GiveBack,
-        _ if streams => UnarchivedStep::Archive,
-        _ => UnarchivedStep::Wait,
-    }
-}
-
-/// `archive_command` for one file, as the archiver makes it (`shell_archive_file` in shell_archive.c): `%p` is its path
-/// below the data directory, `%f` its name, `%%` a percent sign.
-#[must_use]
-pub fn archive_command_for(command: &str, path: &str, name: &str) -> String {
-    let (mut text, mut rest) = (String::new(), command);
-    while let Some((before, after)) = rest.split_once('%') {
-        text.push_str(before);
-        let (value, length) = match after.chars().next() {
-            Some('p') => (path, 1),
-            Some('f') => (name, 1),
-            Some('%') => ("%", 1),
-            _ => ("%", 0),
-        };
-        text.push_str(value);
-        rest = &after[length..];
-    }
-    text + rest
-}
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::archive::{UnarchivedStep, unarchived_step};
+#[doc(hidden)]
+pub use crate::policy::archive::command::archive_command_for;
 
 #[cfg(test)]
 mod tests {
@@ -147,32 +92,6 @@ mod tests {
         ] {
             let look = Look { has_command, is_paused, replayed: Lsn(500) };
             assert_eq!(from_archive(&look, before), expected, "{has_command} {is_paused} {before:?}");
-        }
-    }
-
-    #[test]
-    fn each_row_of_the_table() {
-        for (mode, primary, streams, does_not) in [
-            ("on", UnarchivedStep::GiveBack, UnarchivedStep::Archive, UnarchivedStep::Wait),
-            ("always", UnarchivedStep::GiveBack, UnarchivedStep::GiveBack, UnarchivedStep::GiveBack),
-            ("off", UnarchivedStep::Wait, UnarchivedStep::Wait, UnarchivedStep::Wait),
-        ] {
-            let found =
-                [(true, false), (false, true), (false, false)].map(|(is, streams)| unarchived_step(mode, is, streams));
-            assert_eq!(found, [primary, streams, does_not], "{mode}");
-        }
-    }
-
-    #[test]
-    fn a_command_is_made_as_the_archiver_makes_it() {
-        for (command, expected) in [
-            ("cp %p /archive/%f", "cp pg_wal/1 /archive/1"),
-            ("date +%%s%%%f; %p", "date +%s%1; pg_wal/1"),
-            ("%d 100%", "%d 100%"),
-            ("ä%ä", "ä%ä"),
-            ("", ""),
-        ] {
-            assert_eq!(archive_command_for(command, "pg_wal/1", "1"), expected);
         }
     }
 }

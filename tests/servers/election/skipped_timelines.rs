@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::archive::{round, waiting};
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes, own};
 use crate::support::transition::Promotion;
@@ -67,14 +68,9 @@ fn archive_all_of(primary: &Node) {
 
 /// A monitor. The archiver looks for work once a minute, and when a segment is full.
 fn look(primary: &Node) {
-    primary.call("monitor").run().expect_code(8);
+    round(primary, 8);
     primary.sql("insert into row values (4)");
     primary.sql("select pg_switch_wal()");
-}
-
-/// The archiver has failed for a while.
-fn let_time_pass(node: &Node) {
-    change_notes(node, |notes| notes["planted_since_ms"] = 1.into());
 }
 
 fn fails_with(node: &Node) -> String {
@@ -110,24 +106,11 @@ fn an_archive_that_has_the_real_file_goes_on_archiving() {
     let (cluster, standby, _backup, archive) = with_archive();
     fs::write(archive.join("00000003.history"), "1\t0/3000000\tno recovery target specified\n").unwrap();
     promote_beyond_lost_timelines(&cluster, &standby);
-    wait_until("the monitor has had it archived", || {
-        look(&standby);
-        standby.data.join("pg_wal/archive_status/00000003.history.ready").exists()
-    });
-    wait_until("the archiver fails with it", || {
-        look(&standby);
-        standby.sql("select last_failed_wal from pg_stat_archiver") == "00000003.history"
-    });
     wait_until("it is given up, since the archive takes all else", || {
         look(&standby);
-        let_time_pass(&standby);
-        standby.data.join("pg_wal/archive_status/00000003.history.done").exists()
+        archive.join("00000002.history").exists() && !standby.data.join("pg_wal/unarchived").exists()
     });
-    wait_until("the next one is archived", || {
-        look(&standby);
-        standby.data.join("pg_wal/archive_status/00000002.history.ready").exists()
-            || archive.join("00000002.history").exists()
-    });
+    assert_eq!(standby.sql("select last_failed_wal from pg_stat_archiver"), "00000003.history");
 }
 
 /// A primary that was lost, or a person's promotion, has archived the history of a timeline that was given up. A server that
@@ -572,19 +555,18 @@ fn a_standby_that_heads_for_a_timeline_that_was_given_up_follows_the_next_one() 
 fn an_archive_that_is_away_for_a_while_gets_every_number() {
     let (cluster, standby, _backup, archive) = with_archive();
     promote_beyond_lost_timelines(&cluster, &standby);
-    wait_until("the youngest", || archive.join("00000004.history").exists());
+    wait_until("the archiver has caught up", || waiting(&standby).is_empty());
     let away = archive.with_file_name("away");
     fs::rename(&archive, &away).unwrap();
-    wait_until("the archiver fails with a skipped number", || {
-        look(&standby);
-        fails_with(&standby) == "00000003.history"
+    wait_until("the archiver fails", || {
+        round(&standby, 8);
+        !fails_with(&standby).is_empty()
     });
-    let_time_pass(&standby);
     look(&standby);
+    assert!(waiting(&standby).contains(&"00000003.history".to_owned()));
     fs::rename(&away, &archive).unwrap();
     wait_until("the archive has all numbers", || {
         look(&standby);
-        let_time_pass(&standby);
         ["00000002.history", "00000003.history"].iter().all(|name| archive.join(name).exists())
     });
 }
@@ -600,19 +582,11 @@ fn a_standby_that_archives_by_itself_is_not_held_up_by_a_number_that_its_archive
     standby.run_as_standby();
     promote_beyond_lost_timelines(&cluster, &primary);
     cluster.move_address_to(&primary);
-    let look = || {
-        look(&primary);
-        standby.call("monitor").run().expect_code(0)
-    };
-    wait_until("its archiver fails with it", || {
-        look();
-        fails_with(&standby) == "00000003.history"
-    });
-    let mut given_up = 0;
+    wait_until("its archiver fails with it", || fails_with(&standby) == "00000003.history");
     wait_until("it is given up", || {
-        let_time_pass(&standby);
-        given_up += look().logged("the archive refuses 00000003.history");
-        given_up == 1
+        round(&standby, 0);
+        look(&primary);
+        waiting(&standby).iter().all(|name| !name.ends_with(".history"))
     });
     assert!(["00000002.history", "00000004.history"].iter().all(|name| own_archive.join(name).exists()));
 }

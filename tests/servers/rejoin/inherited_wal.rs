@@ -1,9 +1,11 @@
 //! The primary is lost for good while its archiver lags, and another node completes the archive.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::support::archive::{publish_address, round, waiting, warnings};
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, as_owner, change_notes, major_version, own, run};
 use crate::support::rejoin::{expect_following, promote, write_segments};
@@ -33,7 +35,7 @@ impl Scene {
         let at = archive.path().display();
         let mut settings = format!(
             "archive_mode = on\nwal_keep_size = 0\nmax_slot_wal_keep_size = 1GB\n\
-             archive_command = 'test ! -e lags && test ! -f {at}/%f && cp %p {at}/%f'\n"
+             archive_command = 'touch has-sent && test ! -e lags && test ! -f {at}/%f && cp %p {at}/%f'\n"
         );
         if setup == Setup::WithRestoreCommand {
             settings += &format!("restore_command = 'cp {at}/%f %p'\n");
@@ -45,6 +47,7 @@ impl Scene {
         let old = cluster.node("srv1");
         old.configure(&settings);
         old.run_as_primary();
+        publish_address(&old);
         cluster.move_address_to(&old);
         old.sql("create table rows (n int)");
         let new = cluster.backup_of(&old, "srv2");
@@ -121,27 +124,34 @@ impl Scene {
         fs::remove_file(self.new.data.join("pg_wal").join(&late[0])).unwrap();
     }
 
-    fn warnings(&self) -> String {
-        let all = self.cluster.attributes.all(&format!("pgbaton_warnings-{}", self.cluster.resource));
-        all.get("srv2").cloned().unwrap_or_default()
+    fn add_setting(&self, line: &str) {
+        self.new.configure(&format!("{}\n{line}", self.settings));
+        self.new.sql("select pg_reload_conf()");
     }
-}
 
-/// The monitor that comes ten seconds later.
-fn round(node: &Node, code: i32) {
-    node.call("monitor").run().expect_code(code);
-    change_notes(node, |notes| {
-        for name in ["due_ms", "gap_look_up_ms", "refused_look_up_ms"] {
-            notes["archiving"][name] = 0.into();
-        }
-    });
-    node.call("monitor").run().expect_code(code);
-}
+    /// Waits until the new primary warns of this.
+    fn await_warning(&self, text: &str) {
+        wait_until(text, || {
+            round(&self.new, 8);
+            warnings(&self.new).contains(text)
+        });
+    }
 
-fn waiting(node: &Node) -> Vec<String> {
-    let names = fs::read_dir(node.data.join("pg_wal/archive_status")).unwrap();
-    let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    names.filter(|name| name.ends_with(".ready") || name.ends_with(".refused")).collect()
+    /// Waits until the new primary has archived a segment of its own.
+    fn await_own_segment(&self) {
+        self.new.sql("insert into rows values (2)");
+        let own = self.new.sql("select pg_walfile_name(pg_switch_wal())");
+        wait_until("the new timeline is archived", || {
+            round(&self.new, 8);
+            self.path(&own).exists()
+        });
+    }
+
+    /// The nodes whose archiver or agent has run `archive_command` since the last call.
+    fn senders(&self, nodes: &[&Node]) -> Vec<String> {
+        let has_sent = |node: &&&Node| fs::remove_file(node.data.join("has-sent")).is_ok();
+        nodes.iter().filter(has_sent).map(|node| node.name.clone()).collect()
+    }
 }
 
 fn duplicates_block_nothing(setup: Setup) {
@@ -149,20 +159,16 @@ fn duplicates_block_nothing(setup: Setup) {
     let mut names = scene.archived_segments(2);
     names.extend(scene.late_segments(2));
     scene.fail_over();
-    scene.await_whole(&names);
+    // basic_archive accepts a file that it has.
     if setup == Setup::WithoutRestoreCommand {
-        wait_until("the last duplicate is named", || {
-            round(&scene.new, 8);
-            scene.warnings().contains(&format!("'archived-unverified':'{}'", names[1]))
-        });
-        scene.new.configure(&format!("restore_command = 'cp {}/%f %p'", scene.archive.path().display()));
-        wait_until("it is checked", || {
-            change_notes(&scene.new, |notes| notes["archiving"]["unverified_look_up_ms"] = 0.into());
-            round(&scene.new, 8);
-            !scene.warnings().contains("archived-unverified")
-        });
+        // The lost primary may have been writing the last of the duplicates.
+        scene.await_warning(&format!("'archived-unverified':'{}'", names[1]));
+        wait_until("only that one is kept", || waiting(&scene.new) == [names[1].clone()]);
+        scene.add_setting(&format!("restore_command = 'cp {}/%f %p'", scene.archive.path().display()));
     }
-    assert!(!scene.warnings().contains("archive"), "{}", scene.warnings());
+    scene.await_whole(&names);
+    round(&scene.new, 8);
+    assert!(!warnings(&scene.new).contains("archive"), "{}", warnings(&scene.new));
 }
 
 #[test]
@@ -201,9 +207,9 @@ fn an_archive_that_is_unavailable_for_a_while_gets_every_segment() {
     let status = scene.new.data.join("pg_wal/archive_status");
     fs::rename(status.join("00000002.history.ready"), status.join("00000002.history.done")).unwrap();
     scene.new.sql("select pg_switch_wal()");
-    wait_until("both segments are withheld", || {
+    wait_until("both segments are set aside", || {
         round(&scene.new, 8);
-        late.iter().all(|name| waiting(&scene.new).contains(&format!("{name}.refused")))
+        late.iter().all(|name| scene.new.data.join("pg_wal/unarchived").join(name).exists())
     });
     fs::remove_file(scene.new.data.join("lags")).unwrap();
     scene.new.sql("insert into rows values (2)");
@@ -254,25 +260,7 @@ fn a_standby_retains_unarchived_wal_and_releases_it_afterwards() {
     assert!(!clean_up(), "the standby still has {late:?}");
 }
 
-#[test]
-#[ignore = "long"]
-fn the_returning_primary_drops_what_its_successor_has_archived() {
-    let scene = Scene::new(Setup::WithoutRestoreCommand);
-    let late = scene.late_segments(2);
-    scene.fail_over();
-    scene.await_whole(&late);
-    fs::remove_file(scene.old.data.join("lags")).unwrap();
-    scene.cluster.attributes.set_present(&["srv1", "srv2"]);
-    let start = scene.old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
-    assert!(scene.old.data.join("pg_wal/unarchived").exists(), "{start:#?}");
-    expect_following(&scene.old, &scene.new);
-    wait_until("nothing is aside", || {
-        round(&scene.old, 0);
-        !scene.old.data.join("pg_wal/unarchived").exists()
-    });
-}
-
-/// Without a copy of that segment on the successor, it is another standby's turn.
+/// Without a copy of that segment on the successor, the successor fetches it from another standby.
 #[test]
 #[ignore = "long"]
 fn another_standby_fills_a_gap() {
@@ -280,20 +268,24 @@ fn another_standby_fills_a_gap() {
     let third = scene.cluster.backup_of(&scene.old, "srv3");
     third.configure(&format!("{}wal_keep_size = 1GB", scene.settings));
     third.run_as_standby();
+    publish_address(&third);
+    // The base backup has copied the primary's file.
+    scene.senders(&[&third]);
     scene.archived_segments(1);
     scene.exchange();
     let late = scene.late_segments(2);
     expect_following(&third, &scene.old);
     scene.lose_primary_with_a_gap(&late);
     promote(&scene.cluster, &scene.new, &["srv2"]);
-    assert!(scene.warnings().contains(&format!("'first':'{}'", late[0])), "{}", scene.warnings());
+    assert!(warnings(&scene.new).contains(&format!("'first':'{}'", late[0])), "{}", warnings(&scene.new));
     expect_following(&third, &scene.new);
     wait_until("the gap is filled", || {
         round(&third, 0);
         round(&scene.new, 8);
-        !scene.warnings().contains("archive-gap")
+        !warnings(&scene.new).contains("archive-gap")
     });
     scene.await_whole(&late);
+    assert_eq!(scene.senders(&[&third]), [""; 0]);
 }
 
 #[test]
@@ -309,24 +301,98 @@ fn a_gap_is_reported_until_a_base_backup_is_taken() {
         backup.arg("-h").arg(&scene.new.sockets).args(["-p", "5999", "-c", "fast", "--no-sync", "-l", label, "-D"]);
         run(backup.arg(scene.new.directory_beside(label)));
         round(&scene.new, 8);
-        assert_eq!(scene.warnings().contains(&gap), !ends_it, "{label}: {}", scene.warnings());
+        assert_eq!(warnings(&scene.new).contains(&gap), !ends_it, "{label}: {}", warnings(&scene.new));
     }
 }
 
+/// A `restore_command` that decompresses fails with a part of a file, and `cp` delivers it.
 #[test]
-#[ignore = "long"]
-fn a_file_that_the_lost_primary_archived_in_part_is_not_skipped() {
+fn a_file_that_the_lost_primary_archived_in_part_is_named_and_blocks_nothing() {
+    let scene = Scene::new(Setup::WithRestoreCommand);
+    let late = scene.late_segments(3);
+    scene.lose_primary();
+    for (name, mode) in late.iter().zip([0o644, 0o600]) {
+        fs::write(scene.path(name), [0; 8192]).unwrap();
+        fs::set_permissions(scene.path(name), fs::Permissions::from_mode(mode)).unwrap();
+    }
+    promote(&scene.cluster, &scene.new, &["srv2"]);
+    scene.await_warning(&format!("'archived-in-part':'{}'", late[0]));
+    scene.await_warning(&format!("'archive-refuses':'{}'", late[1]));
+    scene.await_own_segment();
+    assert!(scene.path(&late[2]).exists());
+    scene.new.sql("checkpoint");
+
+    late[..2].iter().for_each(|name| fs::remove_file(scene.path(name)).unwrap());
+    scene.await_whole(&late);
+    round(&scene.new, 8);
+    assert!(!warnings(&scene.new).contains("archive"), "{}", warnings(&scene.new));
+}
+
+/// The first of two repositories has the files, and the command fails for the second.
+#[test]
+fn what_restore_command_delivers_is_kept_while_archive_command_fails() {
     let scene = Scene::new(Setup::WithRestoreCommand);
     let late = scene.late_segments(2);
     scene.lose_primary();
-    fs::write(scene.path(&late[0]), [0; 8192]).unwrap();
+    for name in &late {
+        fs::copy(scene.old.data.join("pg_wal").join(name), scene.path(name)).unwrap();
+        own(&scene.path(name));
+    }
+    let second = scene.new.directory_beside("second");
+    let command = format!("case %f in *.history) ;; *) test ! -e lags ;; esac && cp %p {}/%f", second.display());
+    scene.add_setting(&format!("archive_command = '{command}'"));
+    scene.new.write("lags", "");
     promote(&scene.cluster, &scene.new, &["srv2"]);
-    let ready = fs::File::open(scene.new.data.join(format!("pg_wal/archive_status/{}.ready", late[0]))).unwrap();
-    ready.set_modified(std::time::UNIX_EPOCH).unwrap();
-    wait_until("the part is named", || {
+    wait_until("the archiver fails with the new timeline", || {
         round(&scene.new, 8);
-        scene.warnings().contains(&format!("'archived-in-part':'{}'", late[0]))
+        scene.new.sql("select last_failed_wal ~ '^00000002[0-9A-F]{16}$' from pg_stat_archiver") == "t"
     });
-    fs::remove_file(scene.path(&late[0])).unwrap();
+    fs::remove_file(scene.new.data.join("lags")).unwrap();
+    scene.new.sql("select pg_switch_wal()");
+    wait_until("the second repository has them", || {
+        round(&scene.new, 8);
+        late.iter().all(|name| second.join(name).exists())
+    });
+}
+
+/// It is back while its successor's archiver has the same files in line.
+#[test]
+fn a_primary_that_returns_early_sends_nothing_and_keeps_everything() {
+    let scene = Scene::new(Setup::WithRestoreCommand);
+    let late = scene.late_segments(2);
+    scene.new.write("lags", "");
+    scene.fail_over();
+    fs::remove_file(scene.old.data.join("lags")).unwrap();
+    scene.senders(&[&scene.old]);
+    scene.cluster.attributes.set_present(&["srv1", "srv2"]);
+    scene.old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    expect_following(&scene.old, &scene.new);
+    for _ in 0..3 {
+        round(&scene.old, 0);
+    }
+    assert_eq!(waiting(&scene.old).len(), late.len());
+
+    fs::remove_file(scene.new.data.join("lags")).unwrap();
     scene.await_whole(&late);
+    wait_until("nothing is aside", || {
+        round(&scene.new, 8);
+        round(&scene.old, 0);
+        !scene.old.data.join("pg_wal/unarchived").exists()
+    });
+    assert_eq!(scene.senders(&[&scene.old, &scene.new]), ["srv2"]);
+}
+
+/// 0.4.0 hid a refused segment from the archiver by another status file.
+#[test]
+fn what_the_last_release_has_withheld_is_archived_after_an_upgrade() {
+    let scene = Scene::new(Setup::WithRestoreCommand);
+    let late = scene.late_segments(1);
+    scene.new.write("lags", "");
+    scene.fail_over();
+    let status = scene.new.data.join("pg_wal/archive_status").join(&late[0]);
+    fs::rename(status.with_extension("ready"), status.with_extension("refused")).unwrap();
+    change_notes(&scene.new, |notes| notes["archiving"]["published_extent"] = serde_json::Value::Null);
+    fs::remove_file(scene.new.data.join("lags")).unwrap();
+    scene.await_whole(&late);
+    assert!(!status.with_extension("refused").exists());
 }

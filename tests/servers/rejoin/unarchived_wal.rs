@@ -5,8 +5,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use crate::support::archive::{publish_address, round, warnings};
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, own};
+use crate::support::node::{Node, change_notes, own};
 use crate::support::rejoin::{Diverged, bindir_with, diverged_by, expect_following, promote, write_segments};
 use crate::support::wait_until;
 
@@ -66,14 +67,16 @@ fn let_standby_clean_up(primary: &Node, standby: &Node) {
     standby.sql("checkpoint");
 }
 
-/// Until the archive has them. What has failed is tried again after a minute.
-fn await_archived(archive: &Archive, segments: &[String], node: &Node, code: i32) {
-    wait_until("the archive has everything", || {
-        let _ = fs::remove_file(node.data.join("pg_wal/unarchived/failure.txt"));
-        node.call("monitor").run().expect_code(code);
-        archive.lacks(segments).is_empty()
+/// Until the primary has archived them, and the standby that kept them, if any, has forgotten them.
+fn await_archived(archive: &Archive, segments: &[String], primary: &Node, standby: Option<&Node>) {
+    standby.into_iter().for_each(publish_address);
+    // The archiver looks for work when a segment is full.
+    write_segments(primary, 1);
+    wait_until("the archive has everything, and nothing is aside", || {
+        round(primary, 8);
+        standby.into_iter().for_each(|standby| round(standby, 0));
+        archive.lacks(segments).is_empty() && !standby.unwrap_or(primary).data.join("pg_wal/unarchived").exists()
     });
-    wait_until("nothing is aside", || !node.data.join("pg_wal/unarchived").exists());
 }
 
 #[test]
@@ -88,8 +91,58 @@ fn a_lost_primary_that_can_follow_has_its_wal_archived_when_the_archive_is_back(
     let_standby_clean_up(&new, &old);
     old.call("monitor").run().expect_code(0);
     archive.open();
-    await_archived(&archive, &segments, &old, 0);
+    await_archived(&archive, &segments, &new, Some(&old));
     expect_following(&old, &new);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_primary_that_cannot_fetch_the_files_says_so_until_they_are_copied_by_hand() {
+    let archive = Archive::new();
+    let Diverged { cluster, old, new } = diverged_by(&archive.settings(), |old| write_segments(old, 2), |_| {});
+    let segments = ready(&old.data);
+    old.call("start").timeout(60_000).run().expect_code(0);
+    cluster.attributes.set_address("srv1", "/nowhere");
+    archive.open();
+    let_standby_clean_up(&new, &old);
+    let await_warning = |is_there: bool| {
+        wait_until("the warning", || {
+            round(&old, 0);
+            round(&new, 8);
+            warnings(&new).contains("'archive-not-fetched':{'node':'srv1'") == is_there
+        });
+    };
+    await_warning(true);
+
+    let to = new.data.join("pg_wal/unarchived");
+    fs::create_dir(to.with_extension("new")).unwrap();
+    own(&to.with_extension("new"));
+    for name in &segments {
+        fs::copy(old.data.join("pg_wal/unarchived").join(name), to.with_extension("new").join(name)).unwrap();
+        own(&to.with_extension("new").join(name));
+    }
+    fs::rename(to.with_extension("new"), to).unwrap();
+    await_warning(false);
+    await_archived(&archive, &segments, &new, Some(&old));
+}
+
+/// As at a standby site, or beside a primary of 0.3.0.
+#[test]
+fn a_former_primary_archives_by_itself_if_no_primary_takes_its_wal_over() {
+    let archive = Archive::new();
+    let Diverged { cluster, old, new } = diverged_by(&archive.settings(), |old| write_segments(old, 2), |_| {});
+    let segments = ready(&old.data);
+    old.call("start").timeout(60_000).run().expect_code(0);
+    expect_following(&old, &new);
+    cluster.attributes.set(&format!("pgbaton_archived-{}", cluster.resource), "srv2", "");
+    archive.open();
+    round(&old, 0);
+    assert_eq!(archive.lacks(&segments), segments);
+    wait_until("the archive has everything", || {
+        change_notes(&old, |notes| notes["archiving"]["unpublished_since_ms"] = 0.into());
+        round(&old, 0);
+        archive.lacks(&segments).is_empty() && !old.data.join("pg_wal/unarchived").exists()
+    });
 }
 
 /// Killed, recovered as a standby, and promoted where it was: its own archiver goes on, which may be a library.
@@ -108,9 +161,7 @@ fn a_primary_that_is_promoted_again_has_its_wal_back() {
     assert_eq!(ready(&node.data), Vec::<String>::new());
     promote(&cluster, &node, &["srv1"]);
     archive.open();
-    // The archiver looks for work when a segment is full.
-    write_segments(&node, 1);
-    await_archived(&archive, &segments, &node, 8);
+    await_archived(&archive, &segments, &node, None);
     assert_eq!(node.sql("select archived_count >= 3 from pg_stat_archiver"), "t");
 }
 
@@ -136,7 +187,7 @@ fn a_primary_that_is_rewound_has_its_common_wal_archived() {
     old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
     let_standby_clean_up(&new, &old);
     archive.open();
-    await_archived(&archive, &common, &old, 0);
+    await_archived(&archive, &common, &new, Some(&old));
     assert_eq!(archive.lacks(&beyond), beyond);
     assert_eq!(old.kept_aside().len(), 1);
 }

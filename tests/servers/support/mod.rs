@@ -4,6 +4,7 @@
 //! The tests run as root, because the agent does, and on a system whose PID 1 reaps orphans.
 
 pub(crate) mod agent;
+pub(crate) mod archive;
 pub(crate) mod attributes;
 pub(crate) mod cluster;
 pub(crate) mod node;

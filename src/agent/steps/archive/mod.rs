@@ -1,17 +1,16 @@
-//! Keeps the archive whole across a promotion; see [`crate::policy::archive`]. Nothing here fails an action.
+//! Keeps the archive whole across a promotion; see [`crate::policy::archive`].
 
-mod duplicates;
+mod former_primary;
 mod primary;
 mod round;
 mod standby;
 
 use std::time::Duration;
 
-pub(crate) use primary::begin_handing_over;
+pub(crate) use former_primary::{begin_handing_over, set_aside};
 use round::Round;
 
 use crate::agent::context::Context;
-use crate::instance::archive::status::Wal;
 use crate::instance::{Following, Session};
 use crate::policy::archive::ArchiveMode;
 use crate::types::Failure;
@@ -19,12 +18,12 @@ use crate::types::Failure;
 /// The time limit for one round.
 const TIME: Duration = Duration::from_secs(4);
 
-/// Takes over what the last primary has not archived, and publishes what the archive has.
+/// Takes over what the last primary has not archived, and publishes what the archive has. It fails no monitor.
 pub(crate) fn look_after_primary(cx: &Context, session: &Session) {
     look_after(cx, session, primary::look_after);
 }
 
-/// For a standby that streams: notes what the archive has, and supplies what it lacks.
+/// For a standby that streams: notes what the archive has, and offers what it lacks. It fails no monitor.
 pub(crate) fn look_after_standby(cx: &Context, session: &Session, following: &Following) {
     look_after(cx, session, |round| standby::look_after(round, following));
 }
@@ -32,7 +31,7 @@ pub(crate) fn look_after_standby(cx: &Context, session: &Session, following: &Fo
 fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>) -> Result<(), Failure>) {
     let before = cx.notes.load().archiving;
     let deadline = cx.deadline().at_most(TIME.min(cx.deadline().remaining() / 3));
-    let mut round = Round { cx, session, wal: Wal::of(cx.instance(), before.segment), notes: before.clone(), deadline };
+    let mut round = Round { cx, session, notes: before.clone(), deadline };
     let mut result = round.refresh_settings();
     if result.is_ok() && round.notes.mode != ArchiveMode::Off {
         result = work(&mut round);
@@ -40,12 +39,10 @@ fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>)
     if let Err(failure) = result {
         cx.notes.warn_once(&format!("cannot look after the WAL that is not archived yet: {failure}"));
     }
-    let is_news = (&before.gap, &before.incomplete, before.unverified)
-        != (&round.notes.gap, &round.notes.incomplete, round.notes.unverified);
     cx.notes.change(|notes| {
-        notes.archiving = round.notes;
-        if is_news {
+        if round.notes.readings != before.readings {
             notes.warnings.due_ms = 0;
         }
+        notes.archiving = round.notes;
     });
 }

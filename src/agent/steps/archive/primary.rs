@@ -1,151 +1,194 @@
-//! The primary takes over its predecessor's unarchived WAL, and publishes the extent of the archive.
+//! The primary takes over its predecessor's unarchived WAL, and publishes what the archive has.
 
-use std::time::Duration;
+use std::io;
 
-use super::duplicates;
 use super::round::{PAUSE_MS, Round};
-use crate::agent::context::Context;
-use crate::cluster::wal_retention;
-use crate::instance::archive::status::Wal;
-use crate::instance::archive::{self, unarchived};
+use crate::cluster::{archive, members};
+use crate::instance::archive::status::{self, Wal};
+use crate::instance::archive::unarchived;
+use crate::instance::archive::worker::Offer;
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
 use crate::instance::wal::timelines;
-use crate::policy::archive::duplicates::{Found, Mark};
-use crate::policy::archive::extent::{Extent, Inheritance, WalFile, inherit, segments};
+use crate::policy::archive::extent::{Extent, Queue};
+use crate::policy::archive::files::{WalFile, WalSet};
+use crate::policy::archive::placeholders;
+use crate::policy::archive::refusal::Kept;
+use crate::policy::follow::address;
 use crate::policy::warnings::ArchiveGap;
-use crate::sys::{Running, ms_since_boot};
-use crate::types::{Failure, History, Lsn, Position, Timeline};
+use crate::sys::ms_since_boot;
+use crate::types::{Failure, History, Lsn, NodeName, Position, Timeline};
+
+/// Reading the standbys' offers runs a program, and a healthy cluster has none.
+const OFFERS_PAUSE_MS: u64 = 3 * PAUSE_MS;
 
 pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
-    let Some(timeline) = round.cx.notes.load().published.timeline.map(Timeline) else { return Ok(()) };
-    let is_new = round.notes.inherited_on != Some(timeline);
+    let Some(own) = round.cx.notes.load().published.timeline.map(Timeline) else { return Ok(()) };
+    let is_new = round.notes.inherited_on != Some(own);
     if !is_new && !round.is_due() {
         return Ok(());
     }
-    // Until it is handed back, that WAL would look archived or lost.
-    if unarchived::has_files_aside(round.cx.instance()) {
-        return Ok(());
-    }
     round.pause();
-    let history = timelines::lineage_of(round.cx.instance(), timeline).map_err(Failure::of)?;
-    let stored = round.wal.extent(round.deadline).map_err(Failure::of)?;
-    let known = match stored {
-        Some(stored) if is_new && !succeeds_itself(round, &history) => Some(take_over(round, stored, &history)?),
-        stored => stored,
-    };
+    let history = timelines::lineage_of(round.cx.instance(), own).map_err(Failure::of)?;
+    if is_new || round.notes.published_extent.is_none() {
+        take_over(round, &history, is_new)?;
+        round.notes.inherited_on = Some(own);
+    }
+    (round.notes.retained_from, round.notes.retained, round.notes.readings.not_retained) = (None, 0, None);
 
-    // In this order: a segment that is completed in between is among those that wait.
-    let end = archiver::flushed(round.session, round.deadline).map_err(Failure::of)?;
-    let waiting = round.wal.waiting(round.deadline).map_err(Failure::of)?;
-    let files: Vec<_> = waiting.iter().map(|it| it.file).collect();
-    let reached = Position { timeline, end: Lsn(end.segment_at(round.wal.segment()) * round.wal.segment()) };
-    let extent = known.map_or_else(|| Extent::first(&files, reached), |known| known.advanced(&files, reached));
-    let extent = narrow_gap(round, extent, &history)?;
-    let extent = verify(round, extent, &history)?;
-    if stored != Some(extent) {
-        round.wal.store_extent(Some(extent), round.deadline).map_err(Failure::of)?;
+    let extent = update_extent(round, own)?;
+    note_gap(round, &extent, &history);
+    if round.notes.published_extent != Some(extent.to_string()) {
+        round.publish_extent(Some(&extent))?;
     }
-    (round.notes.inherited_on, round.notes.retained_from, round.notes.retained) = (Some(timeline), None, 0);
-    note_gap(round, extent, &history);
-    if round.notes.published != Some(extent) {
-        round.publish(Some(extent))?;
+    round.publish_offer(&WalSet::default())?;
+
+    if round.with_wal(move |wal| wal.has_earlier_ready(own))? {
+        round.clear_way(own)?;
+        // The archiver may be blocked until the next round.
+        round.notes.due_ms = 0;
     }
-    duplicates::look_after(round, &waiting, timeline)
+    let offers = read_offers(round, &extent)?;
+    let has_work = unarchived::has_unarchived_aside(round.cx.instance()) || !offers.is_empty();
+    if has_work && round.takes_workers_turn() {
+        round.start_worker(own, with_hosts(round, offers))?;
+    }
+    Ok(())
 }
 
-/// The status files of a primary that is promoted again say what it has archived.
-fn succeeds_itself(round: &Round<'_>, history: &History) -> bool {
+/// Hands the WAL that the last primary may not have archived to the archiver. It may be repeated: after an upgrade it
+/// picks up what an earlier release has begun.
+fn take_over(round: &mut Round<'_>, history: &History, is_new: bool) -> Result<(), Failure> {
+    let (own, size) = (history.last().timeline, round.notes.segment);
+    // The status files of a primary that is promoted again say what it has archived.
     let previous = history.stretches().iter().rev().nth(1).map(|stretch| stretch.timeline);
-    previous.is_some() && previous == round.notes.inherited_on
-}
-
-/// Hands the predecessor's WAL to the archiver. One that was demoted has published more than this node has stored.
-fn take_over(round: &mut Round<'_>, stored: Extent, history: &History) -> Result<Extent, Failure> {
-    let published = wal_retention::read_extents(round.cx.cluster(), round.deadline).unwrap_or_default();
-    let earlier = published.into_iter().map(|(_, it)| it).filter(|it| it.until.timeline < history.last().timeline);
-    let known = earlier.chain([stored]).max_by_key(|extent| extent.until).unwrap_or(stored);
-    let Inheritance { extent, to_archive } = inherit(known, history, round.wal.segment(), |file| round.wal.has(file));
-    if let [first, ..] = to_archive[..] {
-        let marks = to_archive.iter().map(|file| (*file, Mark::Offered)).collect();
-        round.wal.mark(marks, round.deadline).map_err(Failure::of)?;
+    let has_predecessor = is_new && previous.is_some() && previous != round.notes.inherited_on;
+    let known = if has_predecessor { last_extent(round, history)? } else { None };
+    let history = history.clone();
+    let files = round.with_wal(move |wal| {
+        wal.set_hidden_aside()?;
+        let skipped = placeholders::due(&wal.history_files()?, own, has_predecessor && known.is_none());
+        let mut files: Vec<_> = skipped.into_iter().map(WalFile::History).collect();
+        let inherited = known.map(|known| known.inherited(&history, size));
+        if let Some(missing) = inherited.as_ref().map(Extent::missing) {
+            files.extend(wal.present(|file| missing.has(file) && file.is_on(&history, size))?);
+        }
+        let aside = wal.aside()?;
+        files.retain(|file| !aside.contains(file));
+        files.sort();
+        files.dedup();
+        wal.take_over(&files)?;
+        if let Some(extent) = inherited {
+            // The archiver may have sent them before the next look.
+            let here = files.iter().copied().filter(|file| wal.has(*file));
+            wal.store_extent(Some(&Extent { waiting: WalSet::of(here, size), ..extent }))?;
+        }
+        Ok(files)
+    })?;
+    if let [first, ..] = files[..] {
         progress::wake_archiver(round.cx.instance());
-        let (number, first) = (to_archive.len(), round.wal.name(first));
+        let (number, first) = (files.len(), round.name(first));
         log::info!("archiving {number} WAL files from {first} on, which the last primary may not have archived");
     }
+    (round.notes.worker_due_ms, round.notes.offers_due_ms) = (0, 0);
+    Ok(())
+}
+
+/// A demoted primary has published more than this node has stored.
+fn last_extent(round: &Round<'_>, history: &History) -> Result<Option<Extent>, Failure> {
+    let Some(stored) = round.with_wal(Wal::extent)? else { return Ok(None) };
+    let published = archive::read_extents(round.cx.cluster(), round.deadline).unwrap_or_default();
+    let is_of_predecessor =
+        |it: &Extent| it.reached.timeline < history.last().timeline && history.has(it.reached.timeline);
+    let published = published.into_iter().map(|(_, extent)| extent).filter(is_of_predecessor);
+    Ok([stored].into_iter().chain(published).max_by_key(|extent| extent.reached))
+}
+
+/// Enters what the archiver has sent since the last round.
+fn update_extent(round: &mut Round<'_>, own: Timeline) -> Result<Extent, Failure> {
+    let size = round.notes.segment;
+    // In this order: a segment that is completed in between is among those that wait.
+    let end = archiver::flushed(round.session, round.deadline).map_err(Failure::of)?;
+    let reached = Position { timeline: own, end: Lsn(end.segment_at(size) * size) };
+    let (extent, waiting) = round.with_wal(move |wal| {
+        let (stored, refused) = (wal.extent()?, refused_files(wal, size)?);
+        let waiting = wal.waiting()?;
+        let queue = Queue { reached, waiting: &waiting, refused: &refused, size };
+        let mut extent = stored.clone().map_or_else(|| Extent::first(queue), |stored| stored.advanced(queue));
+        if extent.gap().is_some() {
+            extent = wal.start_of_last_backup()?.into_iter().fold(extent, Extent::after_backup);
+        }
+        if stored.as_ref() != Some(&extent) {
+            wal.store_extent(Some(&extent))?;
+        }
+        Ok((extent, waiting))
+    })?;
+    round.note_unsent(&waiting)?;
     Ok(extent)
 }
 
-/// Another node may have archived the segments that this one lacks, and a new base backup does not need them.
-fn narrow_gap(round: &mut Round<'_>, mut extent: Extent, history: &History) -> Result<Extent, Failure> {
-    let Some(gap) = extent.gap else { return Ok(extent) };
-    if let Some(start) = round.wal.start_of_last_backup(round.deadline).map_err(Failure::of)? {
-        extent = extent.after_backup(start);
-    }
-    if extent.gap.is_none() || ms_since_boot() < round.notes.gap_look_up_ms {
-        return Ok(extent);
-    }
-    round.notes.gap_look_up_ms = ms_since_boot() + 6 * PAUSE_MS;
-    let (size, deadline) = (round.wal.segment(), round.deadline.at_most(round.deadline.remaining() / 2));
-    for file in segments(history, gap, extent.from.end, size) {
-        let found = archive::look_up(round.cx.instance(), &round.wal.name(file), size, deadline);
-        let (Found::Whole, Some(begin)) = (found, file.begin()) else { break };
-        extent = extent.with_gap_from(Lsn(begin.0 + size));
-        round.notes.gap_look_up_ms = 0;
-    }
-    Ok(extent)
-}
-
-/// A segment that was skipped is no longer suspect once the archive delivers it, or a base backup begins after it.
-fn verify(round: &mut Round<'_>, extent: Extent, history: &History) -> Result<Extent, Failure> {
-    let newest = extent.unverified.max(round.notes.unverified.and_then(WalFile::begin));
-    let Some(begin) = newest else { return Ok(extent) };
-    let size = round.wal.segment();
-    let end = Lsn(begin.0 + size);
-    let mut file = segments(history, begin, end, size).next();
-    if round.wal.start_of_last_backup(round.deadline).map_err(Failure::of)? >= Some(end) {
-        file = None;
-    } else if ms_since_boot() >= round.notes.unverified_look_up_ms {
-        round.notes.unverified_look_up_ms = ms_since_boot() + 6 * PAUSE_MS;
-        let deadline = round.deadline.at_most(round.deadline.remaining() * 2 / 3);
-        let found = file.map(|file| archive::look_up(round.cx.instance(), &round.wal.name(file), size, deadline));
-        if found == Some(Found::Whole) {
-            file = None;
+/// The files that wait for an administrator. One that is merely unverified is forgotten once a base backup begins after
+/// it.
+fn refused_files(wal: &Wal, size: u64) -> io::Result<Vec<WalFile>> {
+    let mut refused = Vec::new();
+    for (name, why) in wal.unsent().refused {
+        let Some(file) = status::parse(&name, size) else { continue };
+        let end = file.begin().map(|begin| Lsn(begin.0 + size));
+        if why == Kept::Unverified && wal.aside()?.contains(&file) && wal.start_of_last_backup()? >= end {
+            wal.release(&[file])?;
+        } else {
+            refused.push(file);
         }
     }
-    round.notes.unverified = file;
-    Ok(Extent { unverified: file.and_then(WalFile::begin), ..extent })
+    wal.release(&[])?;
+    Ok(refused)
 }
 
-fn note_gap(round: &mut Round<'_>, extent: Extent, history: &History) {
-    let missing = |gap| segments(history, gap, extent.from.end, round.wal.segment());
-    let ends = extent.gap.and_then(|gap| missing(gap).next().zip(missing(gap).last()));
-    let gap = ends.map(|(first, last)| ArchiveGap { first: round.wal.name(first), last: round.wal.name(last) });
-    match (&round.notes.gap, &gap) {
+fn note_gap(round: &mut Round<'_>, extent: &Extent, history: &History) {
+    let name = |position| round.name(WalFile::on(history, position, round.notes.segment));
+    let gap = extent.gap().map(|(first, last)| ArchiveGap { first: name(first), last: name(last) });
+    match (&round.notes.readings.gap, &gap) {
         (None, Some(ArchiveGap { first, last })) => log::warn!(
-            "the archive may lack the segments {first} to {last}, which this node does not have; take a base backup"
+            "the archive may lack the segments {first} to {last}, which this node does not have; unless another node \
+             has them, take a base backup"
         ),
         (Some(_), None) => log::info!("the archive has no gap any more, or a base backup begins after it"),
         (None, None) | (Some(_), Some(_)) => {}
     }
-    round.notes.gap = gap;
+    round.notes.readings.gap = gap;
 }
 
-/// After the shutdown of a demotion, which archives one more segment: starts publishing the final extent, so that the
-/// successor archives nothing twice.
-pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
-    let notes = cx.notes.load();
-    let (extent, timeline) = (notes.archiving.published?, notes.archiving.inherited_on?);
-    if notes.published.timeline != Some(timeline.0) {
-        return None;
+/// The files that standbys have and this node lacks. Empty while it is not time to ask.
+fn read_offers(round: &mut Round<'_>, extent: &Extent) -> Result<Vec<(NodeName, WalSet)>, Failure> {
+    let is_expected = extent.gap().is_some() || !round.notes.offering.is_empty();
+    if !is_expected && ms_since_boot() < round.notes.offers_due_ms {
+        return Ok(Vec::new());
     }
-    let wal = Wal::of(cx.instance(), notes.archiving.segment);
-    let deadline = cx.deadline().at_most(Duration::from_millis(200));
-    let end = wal.end_of_archived(timeline, deadline).ok()??;
-    let waiting: Vec<_> = wal.waiting(deadline).ok()?.iter().map(|it| it.file).collect();
-    let extent = extent.advanced(&waiting, Position { timeline, end });
-    let publishing = wal_retention::begin_publishing_extent(cx.cluster(), Some(&extent)).ok();
-    // The attribute does not outlast a stop of all nodes. Without the file there are duplicates, and no more.
-    let _ = wal.store_extent(Some(extent), deadline);
-    publishing
+    round.notes.offers_due_ms = ms_since_boot() + OFFERS_PAUSE_MS;
+    let mut offers = Vec::new();
+    for (node, files) in archive::read_offers(round.cx.cluster(), round.deadline).map_err(Failure::of)? {
+        let files = files.without(&extent.archived).without(&extent.waiting);
+        if !files.is_empty() {
+            offers.push((node, files));
+        }
+    }
+    let offering: Vec<_> = offers.iter().map(|(node, _)| node.to_string()).collect();
+    if offering.iter().any(|node| !round.notes.offering.contains(node)) {
+        round.notes.worker_due_ms = 0;
+    }
+    round.notes.offering = offering;
+    Ok(offers)
+}
+
+fn with_hosts(round: &Round<'_>, offers: Vec<(NodeName, WalSet)>) -> Vec<Offer> {
+    if offers.is_empty() {
+        return Vec::new();
+    }
+    let addresses = members::addresses(round.cx.cluster(), round.deadline).map(|it| it.of_nodes).unwrap_or_default();
+    let with_host = |(node, files): (NodeName, WalSet)| Offer {
+        host: address(&node, &addresses).to_owned(),
+        node: node.to_string(),
+        files: files.to_string(),
+    };
+    offers.into_iter().map(with_host).collect()
 }

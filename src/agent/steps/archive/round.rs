@@ -1,24 +1,33 @@
 //! What a monitor's look at the archive has in common on a primary and on a standby.
 
+use std::io;
+
 use crate::agent::context::Context;
 use crate::agent::notes::ArchivingNotes;
-use crate::cluster::{finish, wal_retention};
+use crate::cluster::{archive, finish};
 use crate::instance::Session;
-use crate::instance::archive::status::Wal;
+use crate::instance::archive::status::{self, Wal};
+use crate::instance::archive::worker::{self, Offer, Orders, RETRIES};
+use crate::instance::process::progress;
+use crate::instance::rejoin::supervisor;
 use crate::instance::server::archiver;
 use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::extent::Extent;
+use crate::policy::archive::files::{WalFile, WalSet};
+use crate::policy::archive::refusal::Unsent;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::Failure;
+use crate::types::{Failure, Timeline};
 
 /// The time between two rounds. An older extent means more duplicates after a failover, never a gap.
 pub(super) const PAUSE_MS: u64 = 10_000;
+
+/// The time between two workers, as between two attempts of the archiver (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
+const WORKER_PAUSE_MS: u64 = 60_000;
 
 /// One round of a monitor, with the notes for the next.
 pub(super) struct Round<'a> {
     pub(super) cx: &'a Context,
     pub(super) session: &'a Session,
-    pub(super) wal: Wal<'a>,
     pub(super) notes: ArchivingNotes,
     pub(super) deadline: Deadline,
 }
@@ -29,15 +38,17 @@ impl Round<'_> {
             return Ok(());
         }
         let (mode, segment) = archiver::setup(self.session, self.deadline).map_err(Failure::of)?;
-        self.wal = Wal::of(self.cx.instance(), segment);
         if mode == ArchiveMode::Off {
-            self.wal.store_extent(None, self.deadline).map_err(Failure::of)?;
+            self.with_wal(|wal| wal.store_extent(None))?;
             if self.notes.inherited_on.is_some() {
-                self.publish(None)?;
+                self.publish_extent(None)?;
             }
+            self.publish_offer(&WalSet::default())?;
             self.notes = ArchivingNotes::default();
         }
         (self.notes.mode, self.notes.segment) = (mode, segment);
+        // The administrator may have mended a command.
+        self.notes.worker_due_ms = 0;
         self.session.loaded_at().clone_into(&mut self.notes.loaded_at);
         Ok(())
     }
@@ -50,10 +61,70 @@ impl Round<'_> {
         self.notes.due_ms = ms_since_boot() + PAUSE_MS;
     }
 
-    pub(super) fn publish(&mut self, extent: Option<Extent>) -> Result<(), Failure> {
-        let publishing = wal_retention::begin_publishing_extent(self.cx.cluster(), extent.as_ref());
+    pub(super) fn with_wal<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Wal) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, Failure> {
+        status::with_wal(self.cx.instance(), self.notes.segment, work, self.deadline).map_err(Failure::of)
+    }
+
+    pub(super) fn name(&self, file: WalFile) -> String {
+        status::name(file, self.notes.segment)
+    }
+
+    pub(super) fn publish_extent(&mut self, extent: Option<&Extent>) -> Result<(), Failure> {
+        let publishing = archive::begin_publishing_extent(self.cx.cluster(), extent);
         finish(publishing, self.deadline).map_err(Failure::of)?;
-        self.notes.published = extent;
+        self.notes.published_extent = extent.map(Extent::to_string);
         Ok(())
+    }
+
+    /// An offer is repeated, because the cluster may have lost it.
+    pub(super) fn publish_offer(&mut self, files: &WalSet) -> Result<(), Failure> {
+        if self.notes.has_offer || !files.is_empty() {
+            archive::publish_offer(self.cx.cluster(), files, self.deadline).map_err(Failure::of)?;
+            self.notes.has_offer = !files.is_empty();
+        }
+        Ok(())
+    }
+
+    /// Sets the files of earlier timelines aside if the archiver fails with one. A worker does that itself, and may have
+    /// offered the file again since that failure.
+    pub(super) fn clear_way(&mut self, own: Timeline) -> Result<(), Failure> {
+        let statistics = archiver::statistics(self.session, self.deadline).map_err(Failure::of)?;
+        let Some(failed) = statistics.failing().map(str::to_owned) else { return Ok(()) };
+        if !supervisor::is_at_work(self.cx.instance()) && self.with_wal(move |wal| wal.clear_way(&failed, own))? {
+            progress::wake_archiver(self.cx.instance());
+            self.notes.worker_due_ms = 0;
+        }
+        Ok(())
+    }
+
+    /// Notes for `status` what the worker has left, as far as it still holds.
+    pub(super) fn note_unsent(&mut self, waiting: &[WalFile]) -> Result<(), Failure> {
+        let Unsent { mut refused, mut not_fetched } = self.with_wal(|wal| Ok(wal.unsent()))?;
+        let has_some = !refused.is_empty() || !not_fetched.is_empty();
+        let file_of = |name: &String| status::parse(name, self.notes.segment);
+        refused.retain(|name, _| file_of(name).is_some_and(|file| waiting.contains(&file)));
+        not_fetched.retain(|node, _| self.notes.offering.contains(node));
+        if has_some && refused.is_empty() && not_fetched.is_empty() && !supervisor::is_at_work(self.cx.instance()) {
+            self.with_wal(|wal| wal.store_unsent(&Unsent::default()))?;
+        }
+        self.notes.readings.unsent = Unsent { refused: refused.into_iter().take(RETRIES).collect(), not_fetched };
+        Ok(())
+    }
+
+    /// Whether a worker may start now. If so, the next one has to wait.
+    pub(super) fn takes_workers_turn(&mut self) -> bool {
+        let is_due = ms_since_boot() >= self.notes.worker_due_ms && !supervisor::is_at_work(self.cx.instance());
+        if is_due {
+            self.notes.worker_due_ms = ms_since_boot() + WORKER_PAUSE_MS;
+        }
+        is_due
+    }
+
+    pub(super) fn start_worker(&self, timeline: Timeline, offers: Vec<Offer>) -> Result<(), Failure> {
+        let orders = Orders { timeline, segment: self.notes.segment, offers };
+        worker::begin(self.cx.instance(), &self.cx.request.resource, &orders).map_err(Failure::of)
     }
 }

@@ -1,88 +1,134 @@
-//! A standby stores the extent that its primary publishes, and archives what it has of a gap.
+//! A standby stores the extent that its primary publishes, forgets what is archived, and offers what the primary lacks.
 
 use std::time::Duration;
 
 use super::round::Round;
 use crate::agent::notes::time_since;
-use crate::cluster::wal_retention;
+use crate::cluster::archive;
 use crate::instance::Following;
+use crate::instance::archive::status::Wal;
 use crate::instance::archive::unarchived;
+use crate::instance::rejoin::supervisor;
 use crate::instance::wal::timelines;
 use crate::policy::archive::ArchiveMode;
-use crate::policy::archive::extent::{Extent, segments};
+use crate::policy::archive::extent::Extent;
+use crate::policy::archive::files::{WalFile, WalSet};
+use crate::policy::archive::retention::to_offer;
+use crate::policy::warnings::ArchiveReadings;
 use crate::sys::ms_since_boot;
-use crate::types::{Failure, Lsn};
+use crate::types::{Failure, History, Lsn, Timeline};
 
 /// After this time without a published extent, the primary is taken to have none: it is at the other site, archives
-/// nothing, or runs an earlier release.
+/// nothing, or runs 0.3.0 or earlier.
 const UNPUBLISHED: Duration = Duration::from_secs(120);
 
-/// How many copies are set aside at a time.
-const COPIES: usize = 4;
+/// What the other nodes publish.
+enum Published {
+    Extent(Extent),
+    NotYet,
+    Nothing,
+}
 
 pub(super) fn look_after(round: &mut Round<'_>, following: &Following) -> Result<(), Failure> {
-    (round.notes.gap, round.notes.incomplete, round.notes.unverified) = (None, None, None);
-    if round.notes.inherited_on.take().is_none() && !round.is_due() {
+    if round.notes.inherited_on.take().is_some() {
+        round.notes.readings = ArchiveReadings::default();
+        round.notes.offering.clear();
+    } else if !round.is_due() {
         return Ok(());
     }
     round.pause();
-    let stored = round.wal.extent(round.deadline).map_err(Failure::of)?;
-    round.notes.retained_from = round.notes.retained_from.or(stored.map(|extent| extent.until.end));
-    let extent = match exchange(round, stored)? {
-        Some(_) if round.notes.mode == ArchiveMode::Always => None,
-        extent => extent,
+    let stored = round.with_wal(Wal::extent)?;
+    round.notes.retained_from = round.notes.retained_from.or(stored.as_ref().map(|extent| extent.retain_from));
+    let published = exchange(round)?;
+    let extent = match &published {
+        _ if round.notes.mode == ArchiveMode::Always => None,
+        Published::Extent(extent) => Some(extent.clone()),
+        Published::NotYet => stored.clone(),
+        Published::Nothing => None,
     };
     if extent != stored {
-        round.wal.store_extent(extent, round.deadline).map_err(Failure::of)?;
+        let extent = extent.clone();
+        round.with_wal(move |wal| wal.store_extent(extent.as_ref()))?;
     }
-    let from = match extent {
-        Some(extent) => Some(supply_gap(round, extent, following)?.unwrap_or(extent.until.end)),
-        None => None,
-    };
-    round.notes.retained_from = from;
-    round.notes.retained = following.replayed.zip(from).map_or(0, |(replayed, from)| replayed.bytes_beyond(from));
-    Ok(())
+    let (Some(timeline), Some(replayed)) = (following.timeline, following.replayed) else { return Ok(()) };
+    let mut offer = WalSet::default();
+    match published {
+        _ if round.notes.mode == ArchiveMode::Always => archive_for_itself(round, timeline)?,
+        Published::Extent(extent) => {
+            let history = timelines::lineage_of(round.cx.instance(), timeline).map_err(Failure::of)?;
+            offer = follow_extent(round, &extent, &history, replayed)?;
+        }
+        Published::NotYet => return Ok(()),
+        Published::Nothing => archive_by_command(round)?,
+    }
+    if extent.is_none() {
+        (round.notes.retained_from, round.notes.readings.not_retained) = (None, None);
+    }
+    round.notes.retained = round.notes.retained_from.map_or(0, |from| replayed.bytes_beyond(from));
+    round.publish_offer(&offer)
 }
 
 /// Fetches what the primary has published, and withdraws what this node has left as the primary once that is superseded.
-fn exchange(round: &mut Round<'_>, stored: Option<Extent>) -> Result<Option<Extent>, Failure> {
-    let own = round.cx.node.name()?;
-    let published = wal_retention::read_extents(round.cx.cluster(), round.deadline).map_err(Failure::of)?;
-    let has_own = published.iter().any(|(node, _)| *node == own);
-    let newest = published.iter().filter(|(node, _)| *node != own).map(|(_, it)| *it).max_by_key(|it| it.until);
+fn exchange(round: &mut Round<'_>) -> Result<Published, Failure> {
+    let node = round.cx.node.name()?;
+    let published = archive::read_extents(round.cx.cluster(), round.deadline).map_err(Failure::of)?;
+    let (own, others): (Vec<_>, Vec<_>) = published.into_iter().partition(|(publisher, _)| *publisher == node);
+    let newest = others.into_iter().map(|(_, extent)| extent).max_by_key(|extent| extent.reached);
     if newest.is_some() {
         round.notes.unpublished_since_ms = None;
     } else if time_since(*round.notes.unpublished_since_ms.get_or_insert_with(ms_since_boot)) < UNPUBLISHED {
-        return Ok(stored);
+        return Ok(Published::NotYet);
     }
-    if has_own {
-        round.publish(None)?;
+    if !own.is_empty() {
+        round.publish_extent(None)?;
     }
-    Ok(newest)
+    Ok(newest.map_or(Published::Nothing, Published::Extent))
 }
 
-/// Sets copies of the gap's next segments aside, from where they are archived. Returns the oldest WAL that this standby
-/// has yet to supply.
-fn supply_gap(round: &mut Round<'_>, extent: Extent, following: &Following) -> Result<Option<Lsn>, Failure> {
-    let (Some(gap), Some(timeline), Some(replayed)) = (extent.gap, following.timeline, following.replayed) else {
-        round.notes.copied_until = None;
-        return Ok(None);
-    };
-    let is_busy = unarchived::has_unarchived_aside(round.cx.instance());
-    // A former primary has set aside all that it did not archive.
-    let from = *round.notes.copied_until.get_or_insert(if is_busy { extent.from.end } else { gap });
-    let history = timelines::lineage_of(round.cx.instance(), timeline).map_err(Failure::of)?;
-    let all = segments(&history, from.max(gap), extent.from.end.min(replayed), round.wal.segment());
-    let next: Vec<_> = all.filter(|file| round.wal.has(*file)).take(COPIES).collect();
-    let Some(first) = next.first() else { return Ok(None) };
-    round.notes.due_ms = 0;
-    round.notes.retained_from = first.begin();
-    if !is_busy {
-        log::info!("archiving the segments from {} on, which the primary does not have", round.wal.name(*first));
-        for file in &next {
-            unarchived::copy_aside(&round.wal, *file, round.deadline).map_err(Failure::of)?;
-            round.notes.copied_until = file.begin().map(|begin| Lsn(begin.0 + round.wal.segment()));
-        }
+/// Forgets the files that are archived, notes which WAL to retain, and returns what the primary is to fetch.
+fn follow_extent(round: &mut Round<'_>, extent: &Extent, history: &History, replayed: Lsn) -> Result<WalSet, Failure> {
+    let size = round.notes.segment;
+    let (known, lineage) = (extent.clone(), history.clone());
+    let (aside, in_wal) = round.with_wal(move |wal| {
+        let (archived, mut aside): (Vec<_>, Vec<_>) = wal.aside()?.into_iter().partition(|file| known.has(*file));
+        wal.release(&archived)?;
+        let is_whole = |file: WalFile| {
+            let is_known = file.timeline() <= known.reached.timeline && file.is_on(&lineage, size);
+            is_known && file.begin().is_none_or(|begin| begin.0 + size <= replayed.0)
+        };
+        aside.retain(|file| is_whole(*file));
+        let missing = known.missing();
+        let in_wal = if missing.is_empty() { Vec::new() } else { wal.present(|it| missing.has(it) && is_whole(it))? };
+        Ok((aside, in_wal))
+    })?;
+    let unprotected = in_wal.iter().filter(|file| !aside.contains(file)).filter_map(|file| file.begin());
+    round.notes.retained_from = unprotected.chain([extent.retain_from]).min();
+    // It may be running archive_command, from the time when no primary published anything.
+    if supervisor::is_at_work(round.cx.instance()) {
+        return Ok(WalSet::default());
     }
-    Ok(first.begin())
+    Ok(to_offer(extent, &aside, &in_wal, size))
+}
+
+/// With `archive_mode=always`, a file that the archive refuses would block this standby's own archiver.
+fn archive_for_itself(round: &mut Round<'_>, timeline: Timeline) -> Result<(), Failure> {
+    round.clear_way(timeline)?;
+    let aside = round.with_wal(|wal| {
+        wal.set_hidden_aside()?;
+        wal.release(&[])?;
+        wal.aside()
+    })?;
+    round.note_unsent(&aside)?;
+    if !aside.is_empty() && round.takes_workers_turn() {
+        round.start_worker(timeline, Vec::new())?;
+    }
+    Ok(())
+}
+
+/// No primary will fetch what this node has set aside.
+fn archive_by_command(round: &mut Round<'_>) -> Result<(), Failure> {
+    if unarchived::has_unarchived_aside(round.cx.instance()) && round.takes_workers_turn() {
+        supervisor::start_archiving(round.cx.instance(), &round.cx.request.resource).map_err(Failure::of)?;
+    }
+    Ok(())
 }

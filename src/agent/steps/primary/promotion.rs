@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::PromotionNote;
-use crate::agent::steps::archiving;
 use crate::agent::steps::election::confirmation::{self, Confirmation, Elected};
 use crate::agent::steps::election::poll;
 use crate::agent::steps::election::reservation::{self, Reserved};
@@ -182,7 +181,6 @@ fn promote_server(
     if let Some(reserved) = reserved {
         reservation::reserve_what_was_taken(cx, session, reserved);
         reservation::announce_what_is_not_noted(cx, reserved);
-        archiving::doubt_placeholders(cx);
     }
     cx.notes.change(|notes| {
         notes.origin.promotion = None;

@@ -11,6 +11,7 @@ use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
 use crate::instance::wal::timelines;
 use crate::instance::{Sending, Session};
+use crate::policy::archive::ArchiveMode;
 use crate::policy::election::durable::Durable;
 use crate::policy::lag::{Lag, is_due};
 use crate::sys::{Deadline, Running, ms_since_boot};
@@ -149,7 +150,7 @@ pub(crate) fn leave_first_segment(cx: &Context, session: &Session, timeline: Tim
 /// standby that lacks some of that WAL gets it from the archive, with this timeline's first segment.
 pub(crate) fn archive_what_cannot_be_sent(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
     if timelines::has_unreached_parent(cx.instance(), timeline)
-        && archiver::status(session, deadline).is_ok_and(|found| found.is_on)
+        && archiver::setup(session, deadline).is_ok_and(|(mode, _)| mode != ArchiveMode::Off)
     {
         leave_first_segment(cx, session, timeline, deadline);
     }

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use super::relaunch::{self, Launching};
 use super::takeover::{self, Check};
-use super::{overrides, recovery, stopping, unarchived};
+use super::{overrides, recovery, stopping};
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::rejoin::entry::Preparation;
-use crate::agent::steps::{checks, rejoin, restored, sync};
+use crate::agent::steps::{archive, checks, rejoin, restored, sync};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{launch, progress, shutdown};
@@ -194,7 +194,7 @@ fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
         Ok(control) => clear_way_for_recovery(cx, &control)?,
         Err(why) => log::warn!("{why}; starting the server without checking its WAL"),
     }
-    unarchived::set_aside(cx, was_primary)
+    archive::set_aside(cx, was_primary)
 }
 
 /// Chooses other options for a server that exited, or fails if none would help.

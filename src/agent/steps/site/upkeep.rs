@@ -4,7 +4,7 @@ use super::upstream;
 use crate::agent::context::Context;
 use crate::agent::steps::election::{exclusion, final_position};
 use crate::agent::steps::primary::publication;
-use crate::agent::steps::{archiving, report, slots, standby};
+use crate::agent::steps::{report, slots, standby};
 use crate::cluster::{self, finish, safety_records, scores};
 use crate::instance::Session;
 use crate::instance::files::promise;
@@ -128,5 +128,4 @@ fn keep_wal(cx: &Context, session: &Session, is_leader: bool) {
         publication::publish_oldest(cx, session, &sending, deadline);
     }
     slots::maintain(cx, if is_leader { Role::Primary } else { Role::Standby }, session);
-    archiving::archive_past_partial(cx, session);
 }

@@ -1,23 +1,4 @@
-//! Which placeholder history file goes into the archive next?
-//!
-//! A restore to the latest timeline asks the archive for one number after another and stops at the first missing one
-//! (`findNewestTimeLine` in timeline.c), so skipped numbers must be there. A server does not start if the newest file
-//! is a placeholder. So placeholders are archived only after the newer real file, highest first.
-//!
-//! | the primary | step |
-//! |---|---|
-//! | does not archive, or has no placeholder file below its newest real one | nothing, until its next promotion |
-//! | waits for its newest real one to be archived, or for a placeholder | wait |
-//! | has placeholders that are not archived | archive the highest |
-//!
-//! A standby with `archive_mode=always` archives what it receives by itself. On both:
-//!
-//! | the archiver | step |
-//! |---|---|
-//! | has failed with a placeholder file for a while | set that one aside: it blocks all others |
-//! | fails with another one as well | archive it again: the archive is unavailable |
-//! | has archived another one since | archive it again: the archive may have come back |
-//! | has failed with it and archived another one once more | give it up: the archive has another file by that name |
+//! The steps by which a monitor archived placeholder history files, one at a time.
 
 /// The state of a file in `archive_status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,18 +1,35 @@
-//! WAL that a former primary has not archived yet.
+//! What a primary leaves to its successor, and what it keeps until that has archived it.
 
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::instance::Session;
+use crate::cluster::archive;
+use crate::instance::archive::status::{Wal, with_wal};
 use crate::instance::archive::unarchived;
 use crate::instance::files::{control, settings};
-use crate::instance::rejoin::supervisor;
-use crate::instance::server::archiver;
-use crate::policy::rejoin::archive::{UnarchivedStep, unarchived_step};
-use crate::types::{Failure, Role};
+use crate::policy::archive::extent::Queue;
+use crate::sys::Running;
+use crate::types::{Failure, Position};
 
-/// The time limit within a monitor.
-const LOOK: Duration = Duration::from_secs(2);
+/// After the shutdown of a demotion: starts publishing the final extent, so that the successor archives nothing twice.
+pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
+    let notes = cx.notes.load();
+    let (timeline, size) = (notes.archiving.inherited_on?, notes.archiving.segment);
+    if notes.published.timeline != Some(timeline.0) {
+        return None;
+    }
+    let finish = move |wal: &Wal| {
+        let Some(stored) = wal.extent()? else { return Ok(None) };
+        let reached = Position { timeline, end: wal.end_of_archived(timeline)?.unwrap_or(stored.reached.end) };
+        let extent = stored.advanced(Queue { reached, waiting: &wal.waiting()?, refused: &[], size });
+        // The attribute does not outlast a stop of all nodes.
+        wal.store_extent(Some(&extent))?;
+        Ok(Some(extent))
+    };
+    // Without the final extent there are duplicates, and no more.
+    let extent = with_wal(cx.instance(), size, finish, cx.deadline().at_most(Duration::from_millis(200))).ok()??;
+    archive::begin_publishing_extent(cx.cluster(), Some(&extent)).ok()
+}
 
 /// Sets unarchived WAL aside before the server starts as a standby, whose first restartpoint would remove it. A
 /// failure does not keep the server from starting, since it may be the only one.
@@ -41,10 +58,8 @@ pub(crate) fn set_aside(cx: &Context, was_primary: bool) -> Result<(), Failure> 
     let pg_wal = cx.instance().data_directory().join("pg_wal");
     match set_aside() {
         Ok(0) => {}
-        Ok(number) => log::warn!(
-            "{number} WAL files are not archived yet; they are kept in {}/unarchived, and archived when this \
-             instance follows a \
-             primary or is one",
+        Ok(number) => log::info!(
+            "{number} WAL files are not archived yet; they are kept in {}/unarchived until the primary has archived them",
             pg_wal.display()
         ),
         Err(why) if deadline.remaining().is_zero() => {
@@ -60,31 +75,4 @@ pub(crate) fn set_aside(cx: &Context, was_primary: bool) -> Result<(), Failure> 
         ),
     }
     Ok(())
-}
-
-/// Archives the WAL that was set aside, or hands it back to the server's archiver. Called by the monitor.
-pub(crate) fn look_after(cx: &Context, session: &Session, role: Role, streams: bool) {
-    if !unarchived::has_unarchived_aside(cx.instance()) {
-        return;
-    }
-    let deadline = cx.deadline().at_most(LOOK);
-    let looked_after = || {
-        let mode = archiver::mode(session, deadline).map_err(|e| e.to_string())?;
-        let step = unarchived_step(&mode, role == Role::Primary, streams);
-        log::debug!("verdict on unarchived WAL: {step:?}, from archive_mode {mode:?}, {role:?}, streams {streams}");
-        match step {
-            // Let a running command finish first: the archive must not get a file from two senders at once.
-            UnarchivedStep::Archive | UnarchivedStep::GiveBack if supervisor::is_at_work(cx.instance()) => Ok(()),
-            UnarchivedStep::GiveBack => {
-                unarchived::give_unarchived_back(cx.instance(), deadline).map_err(|e| e.to_string())
-            }
-            UnarchivedStep::Archive if unarchived::archiving_is_due(cx.instance()) => {
-                supervisor::start_archiving(cx.instance(), &cx.request.resource).map_err(|e| e.to_string())
-            }
-            UnarchivedStep::Archive | UnarchivedStep::Wait => Ok(()),
-        }
-    };
-    looked_after().unwrap_or_else(|why: String| {
-        cx.notes.warn_once(&format!("cannot archive the WAL that was set aside: {why}"));
-    });
 }

@@ -1,0 +1,87 @@
+//! What becomes of a file of an earlier timeline that the archive refuses?
+//!
+//! The last primary may have archived it, and a command such as `test ! -f ... && cp ...` then fails for ever. It fails in
+//! the same way while the archive, or one of its repositories, is unavailable. So the archive must accept a segment, refuse
+//! the file again, and accept another segment. Only then is it known to have something under that name:
+//!
+//! | the file | `restore_command` | so it |
+//! |---|---|---|
+//! | is a skipped timeline's history | | is forgotten: any history file of that number serves |
+//! | any other | delivers the same WAL | is forgotten |
+//! | | delivers something else | is kept |
+//! | | fails | is kept |
+//! | is the newest refused segment | is not set | is kept: the last primary may have been lost while it wrote that |
+//! | any other | is not set | is forgotten |
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The archive's file beside this node's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Comparison {
+    Same,
+    Different,
+    NotDelivered,
+    NoRestoreCommand,
+}
+
+/// What matters of the refused file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refused {
+    /// The history file of a timeline that the primary does not descend from.
+    Skipped,
+    NewestSegment,
+    Other,
+}
+
+/// Why a refused file is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Kept {
+    Different,
+    NotDelivered,
+    Unverified,
+}
+
+impl Kept {
+    /// An unverified file is most likely a plain duplicate, and each offer counts as a failure in `pg_stat_archiver`.
+    pub(crate) fn is_offered_again(self) -> bool {
+        self != Kept::Unverified
+    }
+}
+
+/// `None` if the file is a duplicate.
+pub(crate) fn verdict(file: Refused, comparison: Comparison) -> Option<Kept> {
+    match (file, comparison) {
+        (Refused::Skipped, _) | (_, Comparison::Same) | (Refused::Other, Comparison::NoRestoreCommand) => None,
+        (_, Comparison::Different) => Some(Kept::Different),
+        (_, Comparison::NotDelivered) => Some(Kept::NotDelivered),
+        (Refused::NewestSegment, Comparison::NoRestoreCommand) => Some(Kept::Unverified),
+    }
+}
+
+/// What the worker could not get into the archive. Each entry needs an administrator.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Unsent {
+    /// By the names of the files.
+    pub refused: BTreeMap<String, Kept>,
+    /// Why the WAL that a node offers could not be fetched, by the name of the node.
+    pub not_fetched: BTreeMap<String, String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_row_of_the_table() {
+        use Comparison::{Different, NoRestoreCommand, NotDelivered, Same};
+        let row = |file| [Same, Different, NotDelivered, NoRestoreCommand].map(|found| verdict(file, found));
+        let (different, not_delivered) = (Some(Kept::Different), Some(Kept::NotDelivered));
+        assert_eq!(row(Refused::Skipped), [None; 4]);
+        assert_eq!(row(Refused::Other), [None, different, not_delivered, None]);
+        assert_eq!(row(Refused::NewestSegment), [None, different, not_delivered, Some(Kept::Unverified)]);
+    }
+}
