@@ -9,7 +9,7 @@ use super::steps::server::relaunch::{self, Launching};
 use super::steps::server::{deferred_start, stopping, takeover};
 use super::steps::{archive, slots, sync};
 use crate::instance::files::signal_file;
-use crate::instance::process::{progress, shutdown};
+use crate::instance::process::{left_behind, progress, shutdown};
 use crate::instance::server::observe;
 use crate::instance::upgrade::aside::is_stopping_for_upgrade;
 use crate::instance::{Ending, Session};
@@ -96,6 +96,7 @@ fn pending_promotion(cx: &Context) -> Promotion {
 
 /// Withdraws the hold of a server that is down, and answers for it.
 fn step_down_without_server(cx: &Context) -> Outcome {
+    left_behind::terminate(cx.instance());
     slots::finish_withdrawing_hold(cx, slots::begin_withdrawing_hold(cx));
     if gone_counts_as_demoted(cx.notes.load().transition.stop_planned) {
         log::info!("there is no server to demote; it is stopped");

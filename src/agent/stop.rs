@@ -9,8 +9,8 @@ use super::steps::primary::publication;
 use super::steps::server::{stopping, takeover};
 use super::steps::{report, slots};
 use crate::cluster::members;
-use crate::instance::process::processes;
 use crate::instance::process::shutdown::Senders;
+use crate::instance::process::{left_behind, processes};
 use crate::instance::rejoin::supervisor;
 use crate::policy::lifecycle::stop::for_shutdown;
 use crate::sys::ms_since_boot;
@@ -36,7 +36,10 @@ pub(crate) fn run(cx: &Context) -> Outcome {
             });
             ended.inspect_err(|_| record_before_fencing(cx))?.into()
         }
-        false => Ended::Before,
+        false => {
+            left_behind::terminate(cx.instance());
+            Ended::Before
+        }
     };
     log::debug!("the server is down: {ended:?}; a start is planned: {restarts}");
     final_position::record(cx, ended, restarts);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::instance::Instance;
 use crate::instance::files::io::remove_file;
 use crate::instance::files::{control, settings};
-use crate::instance::process::environment;
+use crate::instance::process::{environment, left_behind};
 use crate::instance::wal::segments::segment_name;
 use crate::policy::archive::command::archive_command_for;
 use crate::policy::archive::refusal::Comparison;
@@ -66,7 +66,8 @@ pub(super) fn compare(instance: &Instance, name: &str, own: &Path, begin: Option
     remove_file(&copy)?;
     let command = archive_command_for(&command.replace("%r", name), COPY, name);
     let shell = as_server_would(instance, &owner, &command, &DELIVERY.as_secs().to_string());
-    let delivered = shell.run_leaving_children(Deadline::after(2 * DELIVERY));
+    // It must not keep the data directory's volume busy after a stop.
+    let delivered = left_behind::marked(instance, shell).run_leaving_children(Deadline::after(2 * DELIVERY));
     let comparison = match (delivered, File::open(&copy)) {
         (Ok(_), Ok(theirs)) if has_same_wal(File::open(own)?, &theirs, begin)? => Comparison::Same,
         (Ok(_), Ok(_)) => Comparison::Different,

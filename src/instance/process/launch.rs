@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::Duration;
 
-use super::{environment, processes};
+use super::{environment, left_behind, processes};
 use crate::instance::Instance;
 use crate::instance::files::io::read_small;
 use crate::instance::files::signal_file::{SignalFileError, in_data_directory};
@@ -124,7 +124,7 @@ pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, Launch
     let program = oom::expose_children(Program::new(instance.program("postgres")).owned_by(&owner));
     let program =
         program.arg("-D").arg(&instance.parameters.pgdata).args(REWINDABLE).args(configured).args(without_targets());
-    let program = environment::as_server(instance, program.args(options));
+    let program = left_behind::marked(instance, environment::as_server(instance, program.args(options)));
     let mut command = program.command();
     command.stdout(for_appending(&log).map_err(io)?).stderr(for_appending(&log).map_err(io)?);
     // A server is recognized by its working directory. It changes there itself only some milliseconds later; a `stop`

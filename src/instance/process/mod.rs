@@ -3,6 +3,7 @@
 pub(crate) mod connections;
 pub mod environment;
 pub mod launch;
+pub(crate) mod left_behind;
 pub mod mandate;
 pub(crate) mod marks;
 mod outsiders;

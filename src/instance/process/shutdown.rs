@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use super::outsiders::Outsiders;
 use super::procfs::{is_gone, is_suspended};
 use super::scanner::Processes;
-use super::{processes, progress};
+use super::{left_behind, processes, progress};
 use crate::instance::Instance;
 use crate::instance::files::{control, signal_file};
 use crate::policy::lifecycle::progress::STALLED;
@@ -155,6 +155,7 @@ fn stop_fast(instance: &Instance, budget: Budget, senders: &Senders, is_elsewher
             return Fast::NotInTime;
         }
     }
+    left_behind::terminate(instance);
     if await_end(&processes, deadline) { Fast::Ended } else { Fast::NotInTime }
 }
 
@@ -191,6 +192,12 @@ pub fn terminate_orphans(instance: &Instance, deadline: Deadline) -> Result<(), 
 }
 
 fn kill_all(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
+    let ended = kill_server(instance, deadline);
+    left_behind::terminate(instance);
+    ended
+}
+
+fn kill_server(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
     let processes = processes::of(instance);
     let left = processes.all();
     if left.is_empty() {

@@ -10,9 +10,9 @@ use nix::sys::signal::Signal;
 
 use crate::support::agent::Answer;
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, Seen, as_owner, own, run};
+use crate::support::node::{Node, Seen, as_owner, as_owner_of_files, own, run};
 use crate::support::processes::{await_titled, servers_in, signal, working_in};
-use crate::support::rejoin::bindir_with;
+use crate::support::rejoin::{bindir_with, promote};
 use crate::support::transition::Promotion;
 use crate::support::wait_until;
 
@@ -228,6 +228,32 @@ fn an_archive_with_a_backlog_holds_up_no_demotion() {
     assert_eq!(answer.logged("the control file says 'shut down'"), 1, "{answer:#?}");
     // No command was ended in the middle of its file.
     assert_eq!(answer.logged("escalating to an immediate shutdown"), 0, "{answer:#?}");
+}
+
+/// As pgBackRest's `archive-async` does, which would go on sending beside the next primary.
+#[test]
+fn a_process_that_archive_command_detaches_ends_with_the_server() {
+    for is_crash in [false, true] {
+        let cluster = Cluster::new();
+        let node = cluster.node("srv1");
+        let lock = node.directory_beside("backup").join("lock");
+        let detach = format!("cd /; setsid --fork flock --nonblock {} sleep 100", lock.display());
+        node.configure(&format!("archive_mode = on\narchive_command = '{detach}'"));
+        node.call("start").run().expect_code(0);
+        promote(&cluster, &node, &["srv1"]);
+        let is_held = || {
+            lock.exists() && !as_owner_of_files("flock").arg("-n").arg(&lock).arg("true").status().unwrap().success()
+        };
+        wait_until("the process runs", || {
+            node.sql("select pg_logical_emit_message(false, 'test', ''), pg_switch_wal()");
+            is_held()
+        });
+        if is_crash {
+            node.crash();
+        }
+        node.call("demote").run().expect_code(0);
+        assert!(!is_held(), "after a crash: {is_crash}");
+    }
 }
 
 /// Such as Debezium, which confirms what it has received once a minute. PostgreSQL writes no shutdown checkpoint before that.
