@@ -119,6 +119,7 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
     session.iter().for_each(|session| slots::name_own_slot(cx, session));
     let is_last = is_the_last_primary(cx);
     let withdrawing = begin_stepping_down(cx);
+    archive::end_archiver(cx);
     let ending = stopping::end(cx, time, &senders, &is_elsewhere)?;
     // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
     cx.notes.change(|notes| notes.wal.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });

@@ -5,9 +5,9 @@ use super::notes::Notes;
 use super::steps::election::{final_position, lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
 use super::steps::server::deferred_start;
-use super::steps::{follow, site, standby_health, sync};
+use super::steps::{archive, follow, site, standby_health, sync};
 use crate::instance::files::signal_file;
-use crate::instance::process::progress;
+use crate::instance::process::{processes, progress};
 use crate::instance::reconnection;
 use crate::ocf::{Moment, Operation};
 use crate::policy::election::patience::is_decided;
@@ -60,8 +60,17 @@ fn prepare_demotion(cx: &Context) {
     // The checkpoint may keep the checkpointer from reading a setting; the successor may connect only after it.
     sync::upkeep::prepare_handover(cx);
     let successor = handover::prepare_demotion(cx);
+    // Without a successor the demotion may have been cancelled.
+    if successor.is_some() || has_crashed(cx) {
+        archive::await_last_file(cx);
+    }
     sync::upkeep::prepare_handover(cx);
     successor.iter().for_each(|node| promotion_history::announce_handover(cx, node));
+}
+
+fn has_crashed(cx: &Context) -> bool {
+    let is_demoted = cx.node.name().is_ok_and(|own| cx.request.notification.demote.contains(&own));
+    is_demoted && processes::postmaster(cx.instance()).is_none()
 }
 
 /// Notes the primaries that this instance has run beside, which tells a failover from a cold start.

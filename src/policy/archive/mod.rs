@@ -35,3 +35,19 @@ pub(crate) enum ArchiveMode {
     /// A standby archives what it receives, so its status files are true.
     Always,
 }
+
+/// What is planned with a primary's demotion.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Demotion {
+    pub mode: ArchiveMode,
+    pub is_promotion_planned: bool,
+    pub is_stop_planned: bool,
+}
+
+impl Demotion {
+    /// Whether the files that wait are left to the next primary. Only when the database is being stopped do no clients
+    /// wait, and a restore or an upgrade that follows needs the archive complete.
+    pub(crate) fn leaves_backlog(self) -> bool {
+        self.mode != ArchiveMode::Off && (self.is_promotion_planned || !self.is_stop_planned)
+    }
+}

@@ -216,7 +216,6 @@ fn an_archive_command_that_never_returns_holds_up_no_demotion() {
 }
 
 #[test]
-#[ignore = "long"]
 fn an_archive_with_a_backlog_holds_up_no_demotion() {
     let works = "for i in 1 2 3 4 5; do head -c 100000 /dev/zero >/dev/null; sleep 0.2; done; echo %f >>archived";
     let (_cluster, primary, _standbys) = in_service(&format!("archive_mode = on\narchive_command = '{works}'"));
@@ -224,7 +223,11 @@ fn an_archive_with_a_backlog_holds_up_no_demotion() {
         primary.sql(&format!("create table row{n} (n int)"));
         primary.sql("select pg_switch_wal()");
     }
+    let archived = || fs::read_to_string(primary.data.join("archived")).unwrap_or_default().lines().count();
+    primary.pre_demote().meta("notify_promote_uname", "srv2").run().expect_code(0);
+    let before = archived();
     let answer = demoted_in_time(&primary);
+    assert_eq!(archived(), before, "clients have waited for the archive");
     assert_eq!(answer.logged("the control file says 'shut down'"), 1, "{answer:#?}");
     // No command was ended in the middle of its file.
     assert_eq!(answer.logged("escalating to an immediate shutdown"), 0, "{answer:#?}");

@@ -7,9 +7,41 @@ use crate::cluster::archive;
 use crate::instance::archive::status::{Wal, with_wal};
 use crate::instance::archive::unarchived;
 use crate::instance::files::{control, settings};
+use crate::instance::process::progress;
+use crate::policy::archive::Demotion;
 use crate::policy::archive::extent::Queue;
-use crate::sys::Running;
+use crate::sys::{Pace, Running};
 use crate::types::{Failure, Position};
+
+/// How long the notification before a demotion waits for the file in progress.
+const LAST_FILE: Duration = Duration::from_secs(5);
+
+/// Before a demotion: lets the archiver finish its file while clients are still served, or before the remains of a crashed
+/// server are killed, which could leave half a file in the archive.
+pub(crate) fn await_last_file(cx: &Context) {
+    if !end_archiver(cx) {
+        return;
+    }
+    let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(20)), cx.deadline().at_most(LAST_FILE));
+    while progress::is_archiving(cx.instance()) && pace.step(deadline) {}
+}
+
+/// Keeps the archiver from beginning another file, since a shutdown waits for all of them. Returns whether it did.
+///
+/// If the demotion does not come, the archiver exits after a minute and the postmaster starts another (pgarch.c).
+pub(crate) fn end_archiver(cx: &Context) -> bool {
+    let notes = cx.notes.load();
+    let demotion = Demotion {
+        mode: notes.archiving.mode,
+        is_promotion_planned: !cx.request.notification.promote.is_empty(),
+        is_stop_planned: notes.transition.stop_planned == Some(true),
+    };
+    let ends = demotion.leaves_backlog();
+    if ends {
+        progress::terminate_archiver(cx.instance());
+    }
+    ends
+}
 
 /// After the shutdown of a demotion: starts publishing the final extent, so that the successor archives nothing twice.
 pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {

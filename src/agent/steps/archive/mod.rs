@@ -7,7 +7,7 @@ mod standby;
 
 use std::time::Duration;
 
-pub(crate) use former_primary::{begin_handing_over, set_aside};
+pub(crate) use former_primary::{await_last_file, begin_handing_over, end_archiver, set_aside};
 use round::Round;
 
 use crate::agent::context::Context;
