@@ -8,6 +8,7 @@ use super::options::Options;
 use super::output::Tone;
 use super::site;
 use crate::cluster::cib::Cib;
+use crate::cluster::reports::warnings;
 use crate::cluster::site::supposing_granted;
 use crate::cluster::{Cluster, members, scheduler, zones};
 use crate::policy::absence::Remains;
@@ -23,6 +24,7 @@ use crate::policy::overview::pacemaker::{Member, Planned, in_words};
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::{is_standby, other_in_words};
+use crate::policy::warnings::retained_by_none;
 use crate::survey::findings;
 use crate::sys::Deadline;
 use crate::types::{NodeName, Score, listed, size};
@@ -46,7 +48,8 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let (overview, published) = &seen?;
     let asked = arguments.node.as_deref().map(|name| named(overview, name)).transpose()?;
     let lost = lost_nodes(overview, &arguments.if_lost)?;
-    let account = examine(context, (overview, published, sites.as_ref()), lost, deadline)?;
+    let mut account = examine(context, (overview, published, sites.as_ref()), lost, deadline)?;
+    account.archive_gap = archive_gap(context, overview, &account.lost, deadline);
     if context.out.is_json {
         context.json("explain", account.json());
     } else {
@@ -84,7 +87,19 @@ fn examine<'a>(
     let mut doubts = outlook::doubts(overview, &election, stays.is_none(), quorum);
     doubts.extend(outlook::doubt_about_winner(overview, &forecast, &reachability));
     doubts.extend(published.unread.iter().map(|why| format!("the ballots are not known: {why}")));
-    Ok(Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites })
+    Ok(Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites, archive_gap: None })
+}
+
+/// What the archive would lack, if the primary is among the lost nodes.
+fn archive_gap(context: &Context, overview: &Overview, lost: &[NodeName], deadline: Deadline) -> Option<String> {
+    let primary = &overview.leader().filter(|it| lost.contains(&it.name) && overview.source == Source::Live)?.name;
+    let remaining = overview.status.members.iter().filter(|it| it.role.is_some() && !lost.contains(&it.name));
+    let remaining: Vec<_> = remaining.map(|member| &member.name).collect();
+    let reports = warnings::read(&context.cluster, deadline).ok()?;
+    let oldest = retained_by_none(&reports, &remaining, overview.at)?;
+    Some(format!(
+        "it would have a gap from {oldest} on, until {primary} returns with that WAL or a base backup is taken"
+    ))
 }
 
 fn lost_nodes(overview: &Overview, names: &[String]) -> Result<Vec<NodeName>, Error> {
@@ -140,6 +155,7 @@ struct Account<'a> {
     forecast: Forecast,
     doubts: Vec<String>,
     sites: Option<&'a View>,
+    archive_gap: Option<String>,
 }
 
 impl Account<'_> {
@@ -244,7 +260,8 @@ impl Account<'_> {
         });
         let commits = self.primary().and_then(|primary| self.commits(primary));
         let sites = self.sites.iter().map(|sites| ("sites", other_in_words(sites, self.overview)));
-        of_winner.chain(commits.map(|text| ("commits", text))).chain(sites).collect()
+        let archive = self.archive_gap.clone().map(|text| ("archive", text));
+        of_winner.chain(commits.map(|text| ("commits", text))).chain(archive).chain(sites).collect()
     }
 
     /// With zones, the primary's neighbours stand in only under `sync=on`.

@@ -7,6 +7,7 @@
 //! | Archive | The oldest file has waited 3 minutes, or 65 s if archiving fails | It has waited less than 30 s |
 //! | Gap | A new primary lacks WAL that was not archived | The archive has it, or a base backup follows |
 //! | Refused file | The archive refuses a file of an earlier timeline, and accepts others | It takes that file |
+//! | Not retained | A standby has lacked the oldest segment that waits on the primary for 20 s | That is archived |
 //! | Slot | It is unused, and retains more than the server would keep anyway, or is that of a copy | It is used or gone |
 //! | Slot's `xmin` | It is unused, and older than half of `autovacuum_freeze_max_age` | The same |
 //! | Certificate, password | It ends within 14 days | It is renewed |
@@ -302,6 +303,8 @@ pub(crate) enum Warning {
     ArchiveRefuses(String),
     ArchivedUnverified(String),
     ArchiveNotFetched(NotFetched),
+    /// A standby lacks the segment of this name, the oldest that the primary has yet to archive.
+    ArchiveNotRetained(String),
     CertificateExpires(Certificate),
     CertificateNotLoaded(NotLoaded),
     CertificateLacksName(Unnamed),
@@ -320,6 +323,7 @@ impl Warning {
                     && discriminant(&one.holder) == discriminant(&other.holder)
             }
             (Warning::ArchiveBehind(one), Warning::ArchiveBehind(other)) => one.cause == other.cause,
+            (Warning::ArchiveNotRetained(_), Warning::ArchiveNotRetained(_)) => true,
             (Warning::SlotRetains(one), Warning::SlotRetains(other)) => one.name == other.name,
             (Warning::SlotStopsVacuum(one), Warning::SlotStopsVacuum(other)) => one.slot == other.slot,
             _ => self == other,
@@ -375,6 +379,23 @@ pub(crate) struct Forewarnings {
     pub kept: BTreeMap<NodeName, u64>,
 }
 
+/// The oldest segment that is not archived, if none of these standbys has it. One that has it would supply it after a
+/// failover, whichever is promoted.
+pub(crate) fn retained_by_none<'a>(
+    reports: &'a BTreeMap<NodeName, Report>,
+    standbys: &[&NodeName],
+    now: Moment,
+) -> Option<&'a str> {
+    let mut oldest = None;
+    for node in standbys {
+        oldest = Some(reports.get(*node)?.current(now).iter().find_map(|warning| match warning {
+            Warning::ArchiveNotRetained(name) => Some(name.as_str()),
+            _ => None,
+        })?);
+    }
+    oldest
+}
+
 /// The report that follows `before`.
 pub(crate) fn judge(readings: &Readings, before: &Report, now: Moment) -> Report {
     let server = readings.server.as_ref();
@@ -415,6 +436,7 @@ fn of_archive(archive: &ArchiveReadings) -> Vec<Warning> {
         warnings.push(Warning::ArchiveNotFetched(NotFetched { node, why }));
     }
     warnings.extend(archive.gap.clone().map(Warning::ArchiveGap));
+    warnings.extend(archive.not_retained.clone().map(Warning::ArchiveNotRetained));
     warnings
 }
 

@@ -403,6 +403,8 @@ pub(crate) struct ArchivingNotes {
     pub readings: ArchiveReadings,
     /// Since when this standby streams while no other node publishes an extent.
     pub unpublished_since_ms: Option<u64>,
+    /// Since when it lacks the oldest segment that waits on the primary.
+    pub not_retained_since_ms: Option<u64>,
     /// The oldest WAL that this standby retains for the archive.
     pub retained_from: Option<Lsn>,
     /// How much it has replayed since then, in bytes.

@@ -5,6 +5,9 @@
 //! | has slots | by those, which are not advanced past that WAL; the bounds of any slot apply |
 //! | has none | by the `wal_keep_size` that a primary has for a node that is behind |
 //!
+//! Either way it gives the archive at most half of the space that WAL could take. The archive may be down for days, and a
+//! full volume on every node at once would leave nobody to promote. `status` says when that leaves a failover without WAL.
+//!
 //! It also offers the primary what that lacks, and retains it until the archive has it.
 
 use super::extent::{Extent, MOST_RANGES};
@@ -23,6 +26,15 @@ pub(crate) fn to_offer(extent: &Extent, set_aside: &[WalFile], in_wal: &[WalFile
     offer = offer.without(&extent.archived).without(&extent.waiting);
     offer.keep_newest(MOST_RANGES);
     offer
+}
+
+/// The oldest WAL that a standby can afford to retain, of that from `wanted` on. `in_wal` measures `pg_wal`, and is called
+/// only if few bytes are `free`.
+pub(crate) fn affordable(wanted: Lsn, replayed: Lsn, free: u64, in_wal: impl FnOnce() -> u64) -> Lsn {
+    if replayed.bytes_beyond(wanted) <= free / 2 {
+        return wanted;
+    }
+    wanted.max(Lsn(replayed.0.saturating_sub(free.saturating_add(in_wal()) / 2)))
 }
 
 /// Keeps the steps from releasing the WAL from `unarchived` on.
@@ -79,6 +91,15 @@ mod tests {
         let in_wal: Vec<_> = (3..9).map(segment).collect();
         let offer = to_offer(&text.parse().unwrap(), &[1, 5, 8].map(segment), &in_wal, 1 << 24);
         assert_eq!(offer.to_string(), "0/1000000-0/2000000,0/6000000-0/8000000");
+    }
+
+    #[test]
+    fn half_of_the_space_stays_free() {
+        let retained_from = |wanted, free, in_wal| affordable(Lsn(wanted), Lsn(1000), free, || in_wal).0;
+        assert_eq!(retained_from(600, 600, 400), 600);
+        assert_eq!(retained_from(400, 400, 600), 500);
+        // What is gone already takes no space.
+        assert_eq!(retained_from(0, 90, 10), 950);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use super::cures::about_archiver;
 use super::facts::Facts;
 use super::sheet::{Checked, Sheet};
 use super::warnings::{require_reports, warnings};
-use crate::policy::warnings::{ArchiveCause, ArchiveGap, Backlog, NotFetched, Warning};
+use crate::policy::warnings::{ArchiveCause, ArchiveGap, Backlog, NotFetched, Warning, retained_by_none};
 use crate::types::{Moment, size, span};
 
 const READ_ARCHIVE: &str = "man pgbaton-archive";
@@ -58,6 +58,22 @@ pub(super) fn gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ),
             _ => continue,
         };
+        sheet.warn(cause).see(READ_ARCHIVE);
+    }
+    Ok(())
+}
+
+pub(super) fn not_retained(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    let Some(primary) = facts.overview.leader() else { return Ok(()) };
+    let standbys = facts.overview.status.members.iter().filter(|it| it.role.is_some() && it.name != primary.name);
+    let standbys: Vec<_> = standbys.map(|member| &member.name).collect();
+    if let Some(oldest) = retained_by_none(&facts.forewarnings.reports, &standbys, facts.overview.at) {
+        let primary = &primary.name;
+        let cause = format!(
+            "a failover would leave a gap in the archive: only {primary} still has the unarchived WAL from {oldest} on, \
+             because the standbys cannot retain that much; mend the archiving"
+        );
         sheet.warn(cause).see(READ_ARCHIVE);
     }
     Ok(())

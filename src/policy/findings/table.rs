@@ -188,6 +188,7 @@ pub(crate) static TABLE: &[Row] = &[
     // Warnings before an outage.
     issue("archive-gap", archive::gaps, "an archive that no failover has left a gap in"),
     issue("archive-behind", archive::behind, "no WAL that waits long for the archive"),
+    issue("archive-not-retained", archive::not_retained, "a standby with all the WAL that is not archived yet"),
     issue("slot-retains", warnings::slots, "no unused slot that retains WAL"),
     issue("slot-stops-vacuum", warnings::old_xmins, "no unused slot with an old xmin"),
     issue("low-space", warnings::space, "free space and inodes for the data, the WAL and the tablespaces"),

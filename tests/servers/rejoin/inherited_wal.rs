@@ -10,6 +10,7 @@ use crate::support::cluster::Cluster;
 use crate::support::node::{Node, as_owner, change_notes, major_version, own, run};
 use crate::support::rejoin::{expect_following, promote, write_segments};
 use crate::support::transition::Promotion;
+use crate::support::volume::SmallVolume;
 use crate::support::wait_until;
 
 /// An archive that never overwrites a file, and that a node cannot reach while it has a file `lags`.
@@ -258,6 +259,39 @@ fn a_standby_retains_unarchived_wal_and_releases_it_afterwards() {
     fs::remove_file(scene.old.data.join("lags")).unwrap();
     scene.archived_segments(1);
     assert!(!clean_up(), "the standby still has {late:?}");
+}
+
+/// The archive is down for longer than the standby can afford.
+#[test]
+fn a_standby_gives_the_archive_half_of_its_volume_and_then_says_what_it_lacks() {
+    let scene = Scene::new(Setup::WithoutRestoreCommand);
+    scene.new.stop_fast();
+    let _volume = SmallVolume::under_the_wal_of(&scene.new, "640m");
+    scene.new.configure(&format!("{}min_wal_size = 32MB\nmax_wal_size = 32MB", scene.settings));
+    scene.new.run_as_standby();
+    let late = scene.late_segments(1);
+    let has_first = || scene.new.data.join("pg_wal").join(&late[0]).exists();
+    for written in (5..=30).step_by(5) {
+        write_segments(&scene.old, 5);
+        scene.old.sql("checkpoint");
+        scene.exchange();
+        scene.new.sql("checkpoint");
+        assert!(has_first() || written > 15, "the standby has dropped it after {written} segments");
+    }
+    // The guard of the slots would begin with 8 segments free.
+    assert!(!has_first());
+    change_notes(&scene.new, |notes| notes["archiving"]["not_retained_since_ms"] = 0.into());
+    scene.exchange();
+    assert!(
+        warnings(&scene.new).contains(&format!("'archive-not-retained':'{}'", late[0])),
+        "{}",
+        warnings(&scene.new)
+    );
+
+    fs::remove_file(scene.old.data.join("lags")).unwrap();
+    scene.archived_segments(1);
+    scene.exchange();
+    assert!(!warnings(&scene.new).contains("archive"), "{}", warnings(&scene.new));
 }
 
 /// Without a copy of that segment on the successor, the successor fetches it from another standby.

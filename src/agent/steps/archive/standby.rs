@@ -8,12 +8,13 @@ use crate::cluster::archive;
 use crate::instance::Following;
 use crate::instance::archive::status::Wal;
 use crate::instance::archive::unarchived;
+use crate::instance::files::{keep_size, volume};
 use crate::instance::rejoin::supervisor;
 use crate::instance::wal::timelines;
 use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::{WalFile, WalSet};
-use crate::policy::archive::retention::to_offer;
+use crate::policy::archive::retention::{affordable, to_offer};
 use crate::policy::warnings::ArchiveReadings;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, History, Lsn, Timeline};
@@ -21,6 +22,9 @@ use crate::types::{Failure, History, Lsn, Timeline};
 /// After this time without a published extent, the primary is taken to have none: it is at the other site, archives
 /// nothing, or runs 0.3.0 or earlier.
 const UNPUBLISHED: Duration = Duration::from_secs(120);
+
+/// A standby that was just cloned, or lags, lacks segments that the archive is about to get anyway.
+const LASTING: Duration = Duration::from_secs(20);
 
 /// What the other nodes publish.
 enum Published {
@@ -33,6 +37,7 @@ pub(super) fn look_after(round: &mut Round<'_>, following: &Following) -> Result
     if round.notes.inherited_on.take().is_some() {
         round.notes.readings = ArchiveReadings::default();
         round.notes.offering.clear();
+        round.notes.not_retained_since_ms = None;
     } else if !round.is_due() {
         return Ok(());
     }
@@ -102,12 +107,25 @@ fn follow_extent(round: &mut Round<'_>, extent: &Extent, history: &History, repl
         Ok((aside, in_wal))
     })?;
     let unprotected = in_wal.iter().filter(|file| !aside.contains(file)).filter_map(|file| file.begin());
-    round.notes.retained_from = unprotected.chain([extent.retain_from]).min();
+    let wanted = unprotected.fold(extent.retain_from, Lsn::min);
+    let free = volume::wal_volume(round.cx.instance()).map_err(Failure::of)?.free;
+    let from = affordable(wanted, replayed, free, || keep_size::in_wal(round.cx.instance(), size));
+    round.notes.retained_from = Some(from);
+    note_not_retained(round, WalFile::on(history, extent.retain_from, size), extent)?;
     // It may be running archive_command, from the time when no primary published anything.
     if supervisor::is_at_work(round.cx.instance()) {
         return Ok(WalSet::default());
     }
     Ok(to_offer(extent, &aside, &in_wal, size))
+}
+
+/// Notes whether this standby lacks the `oldest` segment that waits on the primary.
+fn note_not_retained(round: &mut Round<'_>, oldest: WalFile, extent: &Extent) -> Result<(), Failure> {
+    let lacks_it = extent.waiting.has(oldest) && !round.with_wal(move |wal| Ok(wal.has(oldest)))?;
+    let since = lacks_it.then(|| round.notes.not_retained_since_ms.unwrap_or_else(ms_since_boot));
+    round.notes.not_retained_since_ms = since;
+    round.notes.readings.not_retained = since.filter(|since| time_since(*since) >= LASTING).map(|_| round.name(oldest));
+    Ok(())
 }
 
 /// With `archive_mode=always`, a file that the archive refuses would block this standby's own archiver.
