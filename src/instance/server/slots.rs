@@ -101,6 +101,16 @@ pub fn advance_slot(session: &Session, name: &SlotName, to: Lsn, deadline: Deadl
     session.query(&sql, deadline).map(drop)
 }
 
+/// Restarts the clock of `idle_replication_slot_timeout` (18 and newer), as acquiring a slot does, without moving it.
+pub(crate) fn keep_from_idling(session: &Session, name: &SlotName, deadline: Deadline) -> Result<(), SqlError> {
+    let sql = format!(
+        "select pg_replication_slot_advance(slot_name, restart_lsn) {} and not active and restart_lsn is not null \
+         and invalidation_reason is null and current_setting('idle_replication_slot_timeout') <> '0'",
+        from_slot(name)
+    );
+    session.query(&sql, deadline).map(drop)
+}
+
 /// A WAL sender that holds one of the agent's slots.
 #[derive(Clone, Debug)]
 pub(crate) struct SlotSender {

@@ -37,6 +37,13 @@ pub(crate) fn affordable(wanted: Lsn, replayed: Lsn, free: u64, in_wal: impl FnO
     wanted.max(Lsn(replayed.0.saturating_sub(free.saturating_add(in_wal()) / 2)))
 }
 
+/// Whether the server could invalidate the slots as idle while they hold a complete segment for the archive. From version
+/// 18 on, a restartpoint does that to a slot that nobody has acquired for `idle_replication_slot_timeout`
+/// (`CanInvalidateIdleSlot` in slot.c).
+pub(crate) fn may_idle_out(version: u32, unarchived: u64, segment: u64) -> bool {
+    version >= 18 && unarchived >= segment
+}
+
 /// Keeps the steps from releasing the WAL from `unarchived` on.
 ///
 /// Every slot that still has all of it is held back: after a promotion, that of a standby moves on as soon as it streams,

@@ -261,6 +261,27 @@ fn a_standby_retains_unarchived_wal_and_releases_it_afterwards() {
     assert!(!clean_up(), "the standby still has {late:?}");
 }
 
+#[test]
+#[ignore = "long"]
+fn slots_that_hold_wal_for_the_archive_do_not_time_out() {
+    if major_version() < 18 {
+        return crate::support::report_skipped("idle_replication_slot_timeout needs PostgreSQL 18");
+    }
+    let scene = Scene::new(Setup::WithoutRestoreCommand);
+    scene.late_segments(2);
+    scene.exchange();
+    scene.add_setting("idle_replication_slot_timeout = '5s'");
+    let idle_since = || scene.new.sql("select inactive_since from pg_replication_slots");
+    let before = idle_since();
+    wait_until("the timeout has passed", || {
+        scene.new.sql(&format!("select now() > '{before}'::timestamptz + '6s'")) == "t"
+    });
+    scene.old.sql("checkpoint");
+    scene.exchange();
+    scene.new.sql("checkpoint");
+    assert_eq!(scene.new.sql("select count(invalidation_reason), count(*) from pg_replication_slots"), "0|1");
+}
+
 /// The archive is down for longer than the standby can afford.
 #[test]
 fn a_standby_gives_the_archive_half_of_its_volume_and_then_says_what_it_lacks() {

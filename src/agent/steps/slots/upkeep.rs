@@ -10,7 +10,7 @@ use crate::agent::notes::{SlotNotes, time_since};
 use crate::cluster::wal_retention;
 use crate::instance::server::slots;
 use crate::instance::{Session, SqlError};
-use crate::policy::archive::retention::hold_back;
+use crate::policy::archive::retention::{hold_back, may_idle_out};
 use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers};
 use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
@@ -223,6 +223,12 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let mut steps = planned(&View { look, ..view_in(keeper, &around, Role::Standby) });
     if let Some(unarchived) = keeper.unarchived {
         steps = hold_back(steps, &keeper.facts.slots, unarchived);
+        let facts = &keeper.facts;
+        if may_idle_out(facts.version, facts.end.bytes_beyond(unarchived), facts.segment) {
+            for own in own_slots(&facts.slots) {
+                slots::keep_from_idling(keeper.session, &own.name, keeper.deadline)?;
+            }
+        }
     }
     orders::take(keeper, steps).map(drop)
 }
