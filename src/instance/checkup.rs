@@ -33,7 +33,8 @@ const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where l
      string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true) as local_slots, \
      string_agg(name, ', ' order by name) filter (where is_logical and not is_valid) as invalid_slots, \
      string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true and not active) as idle_slots, \
-     string_agg(name, ', ' order by name) as slots \
+     string_agg(name, ', ' order by name) filter (where not is_logical and name !~ '^(pgbaton|joining|copying)_') \
+     as receivers_slots, string_agg(name, ', ' order by name) as slots \
      from (select slot_name::text as name, active, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
      to_jsonb(slot) ->> 'invalidation_reason' is null \
      and to_jsonb(slot) ->> 'wal_status' is distinct from 'lost' as is_valid, \

@@ -111,7 +111,7 @@ impl Plan {
             .chain(self.cautions.iter().cloned().map(Err))
             .chain(self.delays().map(Err))
             .chain(self.work_in_hand(context))
-            .chain(self.slots_left_behind(context).map(Err))
+            .chain(self.slots_left_behind(context).into_iter().map(Err))
             .chain(unlogged_warnings(&unlogged::gather(&self.before, context.options.deadline(3))).into_iter().map(Err))
             .collect();
         for check in &all {
@@ -150,13 +150,27 @@ impl Plan {
         silent.map(|it| format!("{} does not answer, and may delay the promotion by election_timeout", it.name))
     }
 
-    fn slots_left_behind(&self, context: &Context) -> Option<String> {
-        let (statement, primary) = ([portrait::SLOTS_LEFT_BEHIND.to_owned()], Vec::from_iter(self.before.leader()));
-        let answer = ask(&self.before, &primary, &statement, context.options.deadline(2)).pop()?.1.ok()?;
-        let (slots, from) = (answer.all("left_slot").join(", "), &self.from);
-        (!slots.is_empty()).then(|| {
-            format!("these slots are in use, and stay behind on {from}: {slots}; their consumers must create them anew")
-        })
+    fn slots_left_behind(&self, context: &Context) -> Vec<String> {
+        let (statements, primary) =
+            (portrait::SLOTS_LEFT_BEHIND.map(str::to_owned), Vec::from_iter(self.before.leader()));
+        let Some((_, Ok(answer))) = ask(&self.before, &primary, &statements, context.options.deadline(2)).pop() else {
+            return Vec::new();
+        };
+        let (logical, physical) = (answer.all("left_slot").join(", "), answer.all("receivers_slot").join(", "));
+        let (from, mut warnings) = (&self.from, Vec::new());
+        if !logical.is_empty() {
+            warnings.push(format!(
+                "these slots are in use, and stay behind on {from}: {logical}; their consumers must create them anew"
+            ));
+        }
+        if !physical.is_empty() {
+            warnings.push(format!(
+                "the physical slots {physical} stay behind on {from}, so a WAL receiver such as Barman's loses the WAL \
+                 that the next primary removes before it reconnects; right after the switchover, run \
+                 pg_create_physical_replication_slot(NAME, true) there for each, and drop them on {from}"
+            ));
+        }
+        warnings
     }
 
     fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {

@@ -130,6 +130,21 @@ pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+/// With an archive, such a receiver can be given what it has missed.
+pub(crate) fn receivers_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (primary, answer) = facts.primary("receivers_slots")?;
+    let slots = get(answer, "receivers_slots");
+    only_if(!slots.is_empty())?;
+    let grade = if get(answer, "archive_mode") == "off" { Grade::Warning } else { Grade::Note };
+    let cause = format!(
+        "the physical slots {slots} of {primary} do not move with the primary role, so a WAL receiver such as Barman's \
+         loses WAL if it is away during a failover, and its backups get a gap; have archive_command send the WAL to \
+         that server too"
+    );
+    sheet.add(grade, cause);
+    Ok(())
+}
+
 /// Patroni has copied and advanced them, or a subscriber has made its slot again on a new primary.
 fn frozen_copies(facts: &Facts, primary: &NodeName, of_primary: &str, sheet: &mut Sheet) {
     for (node, answer) in facts.servers.iter().filter(|(node, _)| node != primary) {

@@ -55,7 +55,7 @@ pub(crate) fn healthy() -> Facts {
            hot_standby_feedback=on sync_replication_slots=off \
            synchronous_commit=on restart_after_crash=on wal_retrieve_retry_interval=5s wal_receiver_status_interval=10s \
            checkpoint_bytes=8192 checkpoint_sync_ms=5 slots= primary_slot_name= plain_standbys= fsync=on \
-           restores=f idle_slots=";
+           restores=f idle_slots= receivers_slots= last_archived=";
     let answers = |text: &str| NODES.map(|name| (node(name), Ok(pairs(text)))).to_vec();
     let mut streaming = answers("");
     streaming[2].1 = refused("pg_hba.conf rejects replication connection");

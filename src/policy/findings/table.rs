@@ -224,6 +224,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("archiver", postgresql::archiver, "a working archiver on all nodes, or on none"),
     setup("unlogged", unlogged::tables, "no unlogged table in any database"),
     setup("slot-sync", replication::slot_sync, "logical slots that survive a failover"),
+    setup("receiver-slots", replication::receivers_slots, "no WAL receiver that depends on a slot of one node"),
     setup_under(HBA, hba::alike),
     local("instance", node::instance, "an instance that validate-all accepts"),
     local("agent-login", node::login, "a login for the agent, without a password"),
