@@ -26,7 +26,9 @@ const SETTINGS: [(&str, u32); 15] = [
 const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) \
      then last_failed_wal end as unarchived, (select case when source = 'command line' then 'for now' else left((setting <> '')::text, 1) end \
      from pg_settings \
-     where name = 'restore_command') as restores from pg_stat_archiver";
+     where name = 'restore_command') as restores, \
+     case when last_archived_time > pg_postmaster_start_time() then last_archived_wal end as last_archived \
+     from pg_stat_archiver";
 
 /// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
 const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts and is_valid) as failover_slots, \

@@ -16,7 +16,7 @@ use crate::instance::server::connect;
 use crate::instance::{Instance, installation, unit};
 use crate::instance::{checkup, tickle};
 use crate::parameters::Parameters;
-use crate::policy::doctor::facts::{Answers, Known, Leftovers, Local, Systemd, major};
+use crate::policy::doctor::facts::{Answers, BackupTool, Known, Leftovers, Local, Systemd, get, major};
 use crate::policy::findings::facts::Facts;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
@@ -56,12 +56,28 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     facts.former_manager = facts.local.as_ref().map_err(String::clone).map(|_| leftovers(facts, systemd.is_ok()));
     facts.systemd = systemd;
     facts.restore_status = facts.local.as_ref().map_err(String::clone).map(|_| restore_status.wait(deadline).flatten());
+    facts.backup_tool = facts.local.as_ref().map_err(String::clone).and_then(|_| backup_tool(facts, deadline));
+}
+
+/// A standby archives nothing until it is promoted. But its `restore_command` usually has the same program and
+/// configuration as its `archive_command`, and can be asked for a file that the archive is known to have.
+fn backup_tool(facts: &Facts, deadline: Deadline) -> Known<BackupTool> {
+    let primary = facts.primary("last_archived").ok().filter(|(_, answer)| get(answer, "archive_mode") == "on");
+    let name = primary.map(|(_, answer)| get(answer, "last_archived").to_owned());
+    // Not every program delivers a partial segment, or the history file of a backup.
+    let name = name.filter(|name| name.len() == 24 || name.ends_with(".history"));
+    let instance = Instance::new(&facts.parameters, facts.resource());
+    let examine = move || BackupTool {
+        mistake: archive::mistake_in_archive_command(&instance, deadline),
+        not_delivered: name.filter(|name| archive::try_restore_command(&instance, name, 3, deadline) > Some(0)),
+    };
+    Background::begin(examine).wait(deadline).ok_or_else(|| "archive_command cannot be examined in time".to_owned())
 }
 
 fn begin_restore_command(facts: &Facts, deadline: Deadline) -> Background<Option<u8>> {
     let has_instance = overview::instance(facts.overview.source, &facts.overview.definition).is_ok();
     let instance = has_instance.then(|| Instance::new(&facts.parameters, facts.resource()));
-    Background::begin(move || archive::try_restore_command(&instance?, deadline))
+    Background::begin(move || archive::try_restore_command(&instance?, archive::NO_SUCH_FILE, 1, deadline))
 }
 
 fn leftovers(facts: &Facts, has_systemd: bool) -> Leftovers {

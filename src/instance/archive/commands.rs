@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::instance::Instance;
 use crate::instance::files::io::remove_file;
 use crate::instance::files::{control, settings};
-use crate::instance::process::{environment, left_behind};
+use crate::instance::process::{environment, left_behind, shell};
 use crate::instance::wal::segments::segment_name;
 use crate::policy::archive::command::archive_command_for;
 use crate::policy::archive::refusal::Comparison;
@@ -99,15 +99,28 @@ fn has_same_wal(mut ours: impl Read, mut theirs: impl Read, begin: Option<Lsn>) 
     }
 }
 
-/// The shell's exit status for `restore_command`, asked for a history file that no archive has. `None` if there is no
-/// such command, or it is still running.
-pub(crate) fn try_restore_command(instance: &Instance, deadline: Deadline) -> Option<u8> {
-    const NAME: &str = "00000000.history";
+/// A history file that no archive has.
+pub(crate) const NO_SUCH_FILE: &str = "00000000.history";
+
+/// The shell's exit status for `restore_command`, asked for this file. `None` if there is no such command, or it takes
+/// longer than so many seconds.
+pub(crate) fn try_restore_command(instance: &Instance, name: &str, seconds: u64, deadline: Deadline) -> Option<u8> {
+    const COPY: &str = "pg_wal/pgbaton-try";
+    // The name may come from another node's server.
+    name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.').then_some(())?;
     let command = settings::read_one(instance, "restore_command", deadline).filter(|command| !command.is_empty())?;
-    let command = archive_command_for(&command.replace("%r", NAME), "pg_wal/pgbaton-try", NAME);
-    let command = format!("(\n{command}\n) >/dev/null 2>&1; echo $?; rm -f pg_wal/pgbaton-try");
-    let said = as_server_would(instance, &instance.owner().ok()?, &command, "1").run_leaving_children(deadline).ok()?;
-    said.trim().parse().ok()
+    let command = archive_command_for(&command.replace("%r", name), COPY, name);
+    let command = format!("trap 'rm -f {COPY}' EXIT TERM; (\n{command}\n) >/dev/null 2>&1; echo $?");
+    let shell = as_server_would(instance, &instance.owner().ok()?, &command, &seconds.to_string());
+    shell.run_leaving_children(deadline).ok()?.trim().parse().ok()
+}
+
+/// Why this node's shell could not run `archive_command`, as far as that shows without running it.
+pub(crate) fn mistake_in_archive_command(instance: &Instance, deadline: Deadline) -> Option<String> {
+    let settings = settings::read(instance, &["archive_mode", "archive_command"], deadline).ok()?;
+    let command =
+        settings.get("archive_command").filter(|_| settings.get("archive_mode").is_some_and(|it| it != "off"))?;
+    shell::refuse_mistyped(instance, command, deadline).err().filter(|_| !deadline.has_passed())
 }
 
 /// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.

@@ -18,5 +18,5 @@ pub(crate) mod status;
 pub mod unarchived;
 pub(crate) mod worker;
 
-pub(crate) use commands::{has_more_in_archive, try_restore_command};
+pub(crate) use commands::{NO_SUCH_FILE, has_more_in_archive, mistake_in_archive_command, try_restore_command};
 pub(in crate::instance) use commands::{is_in_archive, probe, restore_segment};

@@ -21,6 +21,15 @@ pub const REWIND_FUNCTIONS: [&str; 4] = [
     "pg_read_binary_file(text,int8,int8,bool)",
 ];
 
+/// What speaks against this node's archiving once it is the primary.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct BackupTool {
+    /// Why the shell cannot run `archive_command`.
+    pub mistake: Option<String>,
+    /// A file that the primary has archived, and that `restore_command` fails to deliver here.
+    pub not_delivered: Option<String>,
+}
+
 /// A fact, or why it is missing.
 pub type Known<T> = Result<T, String>;
 

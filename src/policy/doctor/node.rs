@@ -125,6 +125,19 @@ pub(crate) fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+pub(crate) fn backup_tool(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let tool = facts.backup_tool.as_ref()?;
+    if let Some(mistake) = &tool.mistake {
+        sheet.error(format!("archive_command would fail on this node: {mistake}"));
+    } else if let Some(name) = &tool.not_delivered {
+        sheet.warn(format!(
+            "restore_command fails here with {name}, which the primary has archived, so archive_command may fail too \
+             once this node is promoted; give the backup tool the primary's configuration, keys and mounts"
+        ));
+    }
+    Ok(())
+}
+
 /// The server runs in Pacemaker's service. `OOMPolicy` exists from systemd 243 on.
 pub(crate) fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const DROP_INS: &str = "/etc/systemd/system/pacemaker.service.d";

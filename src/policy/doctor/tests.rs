@@ -84,6 +84,7 @@ pub(crate) fn healthy() -> Facts {
         local: Ok(healthy_instance()),
         former_manager: Ok(Leftovers::default()),
         restore_status: Ok(Some(1)),
+        backup_tool: Ok(Default::default()),
         corosync: Ok(healthy_corosync()),
         systemd: Ok(healthy_systemd()),
         removes_ipc: Ok(false),
@@ -250,6 +251,8 @@ const FAULTS: &[Case] = &[
         it.former_manager.as_mut().unwrap().address_managers = vec![unit, ("keepalived.service".to_owned(), vec![])];
     }),
     ("program missing", |it| it.restore_status = Ok(Some(127))),
+    ("no wal-g", |it| it.backup_tool.as_mut().unwrap().mistake = Some("postgres finds no program wal-g".to_owned())),
+    ("not delivered", |it| it.backup_tool.as_mut().unwrap().not_delivered = Some("00000002.history".to_owned())),
     ("srv1 updated", |it| {
         let sets = [vec![3, 19, 0], vec![3, 16, 1], vec![3, 16, 2]];
         it.feature_sets = NODES.map(str::to_owned).into_iter().zip(sets).collect();
@@ -313,6 +316,7 @@ fn what_was_not_seen_is_never_ok() {
     apply(&mut facts, "cluster down; parameter sync=on");
     let why = || "unknown".to_owned();
     (facts.local, facts.corosync, facts.systemd) = (Err(why()), Err(why()), Err(why()));
+    facts.backup_tool = Err(why());
     (facts.has_tickle_tcp, facts.former_manager, facts.restore_status) = (Err(why()), Err(why()), Err(why()));
     for answers in [&mut facts.servers, &mut facts.streaming, &mut facts.rewinding] {
         answers[0].1 = Err(Silence::NotAsked(why()));

@@ -8,7 +8,9 @@ use super::sheet::{Checked, Grade, Sheet, Skip};
 use crate::parameters::Parameters;
 use crate::policy::address::Part;
 use crate::policy::condition::Reasons;
-use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
+use crate::policy::doctor::facts::{
+    Answers, BackupTool, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged,
+};
 use crate::policy::doctor::facts::{Leftovers, get, silent};
 use crate::policy::lag::ReplayLags;
 use crate::policy::listening::is_meant_for;
@@ -87,6 +89,7 @@ pub(crate) struct Facts {
     pub(crate) former_manager: Known<Leftovers>,
     /// The exit status of this node's `restore_command`, for a file that does not exist.
     pub(crate) restore_status: Known<Option<u8>>,
+    pub(crate) backup_tool: Known<BackupTool>,
     /// Pacemaker's feature set on each node that publishes it, as versions from 2.1.5 on do.
     pub(crate) feature_sets: Vec<(String, Vec<u32>)>,
     pub(crate) unlogged: Unlogged,
@@ -173,6 +176,7 @@ impl Facts {
             local: Err(unknown()),
             former_manager: Err(unknown()),
             restore_status: Err(unknown()),
+            backup_tool: Err(unknown()),
             feature_sets: Vec::new(),
             unlogged: Unlogged::default(),
             corosync: Err(unknown()),

@@ -273,6 +273,7 @@ pub(crate) static TABLE: &[Row] = &[
     local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
     local("remove-ipc", node::remove_ipc, "shared memory that logind leaves alone"),
     local("restore-command", node::restore_command, "a restore_command that the shell can run"),
+    local("backup-tool", node::backup_tool, "a backup tool that reaches the archive from this node"),
     local("patroni-file", former_manager::patronis_file, "no file of Patroni's that overrides the shared settings"),
     local("address-manager", former_manager::address_manager, "no vip-manager or keepalived for Pacemaker's address"),
     // The setup of two sites, and of PgBouncer.
