@@ -8,10 +8,9 @@ use crate::instance::process::progress;
 use crate::instance::server::forewarning::{self, Configured};
 use crate::instance::server::upstream;
 use crate::instance::{Instance, Session, SqlError};
+use crate::policy::archive::readings::{ArchiveCause, Archiver};
 use crate::policy::loaded_certificate::CertificateMemory;
-use crate::policy::warnings::{
-    ArchiveCause, Archiver, Certificate, NotLoaded, Purpose, Readings, ServerReadings, Unnamed,
-};
+use crate::policy::warnings::{Certificate, NotLoaded, Purpose, Readings, ServerReadings, Unnamed};
 use crate::sys::Deadline;
 use crate::types::{Conninfo, Follow, NodeName};
 

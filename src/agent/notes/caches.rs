@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::safety::Postmaster;
 use crate::policy::archive::ArchiveMode;
+use crate::policy::archive::readings::ArchiveReadings;
 use crate::policy::loaded_certificate::CertificateMemory;
 use crate::policy::reachability::Unreached;
 use crate::policy::slots::keep_size::Limits;
 use crate::policy::standby_health::Progress;
-use crate::policy::warnings::ArchiveReadings;
 use crate::sys::ms_since_boot;
 use crate::types::{Lsn, NodeName, Timeline};
 

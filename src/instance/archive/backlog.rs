@@ -10,7 +10,7 @@ use super::unarchived::{self, ASIDE, FAILURE, ready};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::read_small;
-use crate::policy::warnings::{ArchiveCause, Backlog};
+use crate::policy::archive::readings::{ArchiveCause, Backlog};
 use crate::sys::Deadline;
 
 /// The files that wait. `cause` is why the server's archiver would leave some, and `None` if it does not run.

@@ -20,6 +20,7 @@ pub(crate) mod command;
 pub(crate) mod extent;
 pub(crate) mod files;
 pub(crate) mod placeholders;
+pub(crate) mod readings;
 pub(crate) mod refusal;
 pub(crate) mod retention;
 

@@ -4,7 +4,8 @@ use super::cures::about_archiver;
 use super::facts::Facts;
 use super::sheet::{Checked, Sheet};
 use super::warnings::{require_reports, warnings};
-use crate::policy::warnings::{ArchiveCause, ArchiveGap, Backlog, NotFetched, Warning, retained_by_none};
+use crate::policy::archive::readings::{ArchiveCause, ArchiveGap, Backlog, NotFetched};
+use crate::policy::warnings::{Warning, retained_by_none};
 use crate::types::{Moment, size, span};
 
 const READ_ARCHIVE: &str = "man pgbaton-archive";

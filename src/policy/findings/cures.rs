@@ -2,9 +2,9 @@
 //! pcs and crmsh have.
 
 use super::facts::Facts;
+use crate::policy::archive::readings::{ArchiveCause, Backlog};
 use crate::policy::constraints::element;
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::policy::warnings::{ArchiveCause, Backlog};
 use crate::types::{NodeName, PSQL_OPTIONS, Role, as_user, for_shell};
 
 /// Where no command is safe without a decision.

@@ -13,9 +13,9 @@ use crate::instance::wal::timelines;
 use crate::policy::archive::extent::{Extent, Queue};
 use crate::policy::archive::files::{WalFile, WalSet};
 use crate::policy::archive::placeholders;
+use crate::policy::archive::readings::ArchiveGap;
 use crate::policy::archive::refusal::Kept;
 use crate::policy::follow::address;
-use crate::policy::warnings::ArchiveGap;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, History, Lsn, NodeName, Position, Timeline};
 

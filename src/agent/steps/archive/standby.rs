@@ -14,8 +14,8 @@ use crate::instance::wal::timelines;
 use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::{WalFile, WalSet};
+use crate::policy::archive::readings::ArchiveReadings;
 use crate::policy::archive::retention::{affordable, to_offer};
-use crate::policy::warnings::ArchiveReadings;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, History, Lsn, Timeline};
 
