@@ -10,6 +10,7 @@ use super::healing;
 use super::load::Load;
 use super::neighbour::Neighbour;
 use super::record::{Hang, Micros, Round, Strike};
+use super::restore::Backlog;
 use super::views::Views;
 use super::watch::Watch;
 use super::{Clock, commands, promotions, strike};
@@ -56,6 +57,8 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbo
     watch.demand_sights("before the faults");
     let views = Views::start(lab, clock, clients.progress.clone());
     let load = Load::start(lab, script.load_mb);
+    // A small volume for WAL is filled by its fault, and by nothing else.
+    let _backlog = small_volume.is_none().then(|| Backlog::make(lab)).transpose()?;
     let (session, strikes) =
         commands::play(lab, clock, (&script.administrators, delay), || strike_all(lab, clock, faults))?;
     let ends = strikes.iter().map(|strike| strike.ended).chain(session.typed.iter().map(|typed| typed.ended));

@@ -390,6 +390,7 @@ impl Runner {
             lab.sql(&lab.primary()?, "truncate lab.rows")?;
         }
         lab.constrain()?;
+        restore::move_parts_away(&lab)?;
         if needs_backup && self.wish.profile.archive_mode().is_some() {
             restore::back_up(&lab)?;
         }

@@ -3,6 +3,7 @@
 mod activity;
 mod ambush;
 pub(crate) mod applications;
+mod archive;
 mod ballast;
 mod changes;
 mod cib;

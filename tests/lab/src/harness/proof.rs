@@ -2,8 +2,9 @@
 //!
 //! 1. Once the faults are taken back, the cluster reaches full strength. Nothing is cleaned up, restarted or rebuilt.
 //! 2. A row that is written through the clients' route arrives on every standby.
-//! 3. With the scenario's parameters taken back too, `status` names that primary and finds nothing.
-//! 4. The logs show no failed action and no fencing that the scenario's faults do not explain.
+//! 3. If there is an archive, no two nodes have sent a file at once, and none is forgotten unsent.
+//! 4. With the scenario's parameters taken back too, `status` names that primary and finds nothing.
+//! 5. The logs show no failed action and no fencing that the scenario's faults do not explain.
 
 use std::time::Duration;
 
@@ -101,6 +102,8 @@ fn take_faults_back(lab: &Lab) -> Result<()> {
 fn prove_one_cluster(lab: &Lab, findings: &[&str], is_shared: bool) -> Result<()> {
     step("the cluster does not heal", heal(lab))?;
     step("a client's row does not reach all nodes", replicate_a_row(lab, &lab.primary()?, &lab.nodes()))?;
+    step("the archive", lab.assert_rules_of_the_archive())?;
+    lab.forget_senders();
     let had_sync = lab.has_switched_sync()?;
     lab.take_changes_back()?;
     forget_failures(lab)?;
@@ -130,6 +133,7 @@ fn prove_two_sites(lab: &Lab, findings: &[&str]) -> Result<()> {
     step("the sites do not heal", standby.wait_until_it_follows())?;
     let (primary, nodes) = (active.primary()?, [active.nodes(), standby.nodes()].concat());
     step("a client's row does not reach all nodes", replicate_a_row(lab, &primary, &nodes))?;
+    step("the archive", active.assert_rules_of_the_archive())?;
     for (site, primary) in [(&active, Some(primary.as_str())), (&standby, None)] {
         forget_failures(site)?;
         step("status disagrees", await_status(site, primary, findings))?;

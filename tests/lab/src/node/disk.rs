@@ -27,6 +27,9 @@ pub(crate) const DEBIANS_TLS: [(&str, &str); 3] = [
     ("ssl_cert_file", "/etc/ssl/certs/ssl-cert-snakeoil.pem"),
     ("ssl_key_file", "/etc/ssl/private/ssl-cert-snakeoil.key"),
 ];
+/// The script that records who archives what, and the names under which it is installed.
+pub(crate) const RECORDED: &str = include_str!("../../stand-ins/recorded");
+pub(crate) const RECORDERS: [&str; 3] = ["recorded", "pgbackrest", "barman-wal-archive"];
 const SHELL_FUNCTIONS: &str = "usr/lib/ocf/lib/heartbeat/ocf-shellfuncs";
 /// How Debian 12's functions set a promotion score, and what its crm_attribute understands also for -INFINITY.
 const BROKEN_CALL: &str = "${HA_SBIN_DIR}/crm_attribute -p $@";
@@ -56,12 +59,24 @@ pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
         write(&own(NEIGHBOUR_CONF), neighbour_conf(plan, node))?;
         write(&own(NEIGHBOUR_HBA), pg_hba(Setup::ByHand, Role::Superuser))?;
     }
+    if plan.profile.archive_mode().is_some() {
+        prepare_archiving(plan, &upper)?;
+    }
     name_psql(plan, &upper)?;
     install_fence_agent(&upper)?;
     if plan.is_of_the_shell_agent() {
         repair_shell_functions(plan, &upper)?;
     }
     empty_data_directory(plan, node)
+}
+
+fn prepare_archiving(plan: &Plan, upper: &Path) -> Result<()> {
+    for name in RECORDERS {
+        let path = upper.join("usr/local/bin").join(name);
+        write(&path, RECORDED)?;
+        mounts::set_mode(&path, 0o755)?;
+    }
+    write(&upper.join("etc/pgbackrest.conf"), plan.profile.repository.pgbackrest_conf(&plan.pgdata()))
 }
 
 /// Only what a fresh machine has: names, an empty volume, and stand-ins for what a node lacks.

@@ -3,6 +3,7 @@
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
+use super::repository::Repository;
 use super::sync::{SyncMethod, SyncMode, SyncStandbys};
 
 /// One choice of each kind.
@@ -20,6 +21,7 @@ pub(crate) struct Profile {
     pub role: Role,
     pub layout: Layout,
     pub archive: Archive,
+    pub repository: Repository,
     pub delay: Delay,
     pub cascade: Cascade,
     pub constraint: Constraint,
@@ -210,6 +212,7 @@ impl Profile {
             (is_cascaded && self.slots != Slots::Off, "a cascaded standby never uses its slot; add slots=off"),
             (is_small && self.constraint != Constraint::No, "with two nodes nobody is left for a failover"),
             (is_cascaded && self.constraint != Constraint::No, "the cascaded standby is not promoted anyhow"),
+            (self.repository != Repository::Plain && self.archive != Archive::Primary, "that needs archive=primary"),
         ];
         table.into_iter().find_map(|(is_so, reason)| is_so.then_some(reason)).or_else(|| self.clash_with_sync())
     }

@@ -3,7 +3,7 @@
 
 use clap::ValueEnum;
 
-use super::{Archive, Cascade, Profile, Slots};
+use super::{Archive, Cascade, Profile, Repository, Slots};
 use crate::campaign::dice::{Dice, Purpose};
 
 impl Profile {
@@ -17,13 +17,20 @@ impl Profile {
             }
         };
         let later = Self { neighbour: choice(&mut dice), setup: choice(&mut dice), ..profile };
-        if later.clash().is_none() { later } else { profile }
+        let profile = if later.clash().is_none() { later } else { profile };
+        profile.with_repository(&mut dice)
     }
 
     /// The plain one, with an archive for two seeds in three.
     pub(crate) fn draw_archive(seed: u64) -> Self {
-        let all = Archive::value_variants();
-        Self { archive: all[Dice::with(seed, Purpose::Profile).index(all.len())], ..Self::default() }
+        let (all, mut dice) = (Archive::value_variants(), Dice::with(seed, Purpose::Profile));
+        Self { archive: all[dice.index(all.len())], ..Self::default() }.with_repository(&mut dice)
+    }
+
+    /// Every kind is as likely as the plain one.
+    fn with_repository(self, dice: &mut Dice) -> Self {
+        let all = Repository::value_variants();
+        if self.archive == Archive::Primary { Self { repository: all[dice.index(all.len())], ..self } } else { self }
     }
 }
 
@@ -118,7 +125,10 @@ mod tests {
 
     #[test]
     fn the_usual_cluster_draws_its_archive_and_nothing_else() {
-        let drawn: BTreeSet<_> = (0..30).map(|seed| Profile::draw_archive(seed).to_string()).collect();
-        assert_eq!(Vec::from_iter(drawn), ["archive=always", "archive=primary", "plain"]);
+        let drawn: BTreeSet<_> = (0..200).map(|seed| Profile::draw_archive(seed).to_string()).collect();
+        let kinds = ["compressing", "pgbackrest", "pgbackrest-async", "refusing", "slow", "two"];
+        let mut expected = BTreeSet::from(kinds.map(|kind| format!("archive=primary,repository={kind}")));
+        expected.extend(["archive=always", "archive=primary", "plain"].map(str::to_owned));
+        assert_eq!(drawn, expected);
     }
 }

@@ -7,12 +7,6 @@ pub(crate) const MONITOR_ROLE: &str = "pgbaton";
 /// Its password, where it has one. A password file needs a backslash before the colon.
 pub(crate) const PASSWORD: &str = "a:b c";
 pub(crate) const PASSWORD_IN_FILE: &str = "a\\:b c";
-/// What all nodes have, on disk: the place for archived WAL.
-pub(crate) const ARCHIVE: &str = "/var/lib/archive";
-/// A file that is there already is no error when it is the same one; PostgreSQL's documentation demands this with `always`.
-const ARCHIVE_COMMAND: &str = "cmp --silent %p /var/lib/archive/%f || \
-    { test ! -e /var/lib/archive/%f && cp %p /var/lib/archive/%f.part-$$ && mv /var/lib/archive/%f.part-$$ /var/lib/archive/%f; }";
-const RESTORE_COMMAND: &str = "cp /var/lib/archive/%f %p";
 
 impl Profile {
     /// Lines of that node's `postgresql.conf`, `nodes` being all of them. They override those of `node prepare`.
@@ -36,8 +30,8 @@ impl Profile {
         }
         if let Some(mode) = self.archive_mode() {
             add(true, &format!("archive_mode = {mode}"));
-            add(true, &format!("archive_command = '{ARCHIVE_COMMAND}'"));
-            add(true, &format!("restore_command = '{RESTORE_COMMAND}'"));
+            add(true, &format!("archive_command = '{}'", self.repository.archive_command()));
+            add(true, &format!("restore_command = '{}'", self.repository.restore_command()));
         }
         lines
     }

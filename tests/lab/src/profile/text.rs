@@ -52,6 +52,7 @@ choices!(
     role,
     layout,
     archive,
+    repository,
     delay,
     cascade,
     constraint,

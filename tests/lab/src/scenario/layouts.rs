@@ -82,6 +82,7 @@ fn restore(lab: &Lab, data: &str) -> Verdict {
     let settings =
         format!("[global]\\nrepo1-path=/var/lib/archive/pgbackrest\\nstart-fast=y\\n[main]\\npg1-path={data}\\n");
     everywhere(lab, &format!("printf '{settings}' >/etc/pgbackrest.conf"))?;
+    lab.record_senders()?;
     says(lab, "srv3", "runuser -u postgres -- pgbackrest --stanza=main stanza-create", 0, &[])?;
     says(lab, "srv3", &format!("set -e\n{}\n{}", example("archive-push")?, example("clone_command=")?), 0, &[])?;
     lab.wait_for_full_strength()?;

@@ -12,7 +12,8 @@ use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(120);
 const PLAIN: &str = "/var/lib/archive/plain";
-const WAITING: &str = "select count(*) from pg_ls_archive_statusdir() where name ~ '[.](ready|refused)$'";
+const WAITING: &str = "select (select count(*) from pg_ls_archive_statusdir() where name ~ '[.]ready$') \
+    + (select count(*) from pg_ls_dir('pg_wal/unarchived', true, false))";
 
 pub(crate) fn with_pgbackrest(lab: &Lab) -> Verdict {
     set_up(lab)?;
@@ -24,7 +25,12 @@ pub(crate) fn with_pgbackrest(lab: &Lab) -> Verdict {
 /// The command of PostgreSQL's manual, which refuses a file that is there already.
 pub(crate) fn with_cp(lab: &Lab) -> Verdict {
     lab.run(&lab.primary()?, &["sh", "-ec", &format!("rm -rf {PLAIN}; install -d -o postgres {PLAIN}")])?;
-    use_commands(lab, &format!("test ! -f {PLAIN}/%f && cp %p {PLAIN}/%f"), &format!("cp {PLAIN}/%f %p"))?;
+    lab.record_senders()?;
+    use_commands(
+        lab,
+        &format!("recorded %p \"test ! -f {PLAIN}/%f && cp %p {PLAIN}/%f\""),
+        &format!("cp {PLAIN}/%f %p"),
+    )?;
     lab.use_sync(Rule::Any(1), &[("sync", "on"), ("rejoin", "clone")])?;
     let backup = format!("cd /; runuser -u postgres -- pg_basebackup --checkpoint=fast -D {PLAIN}/backup");
     lab.expect(&lab.primary()?, &backup, &[0])?;

@@ -165,6 +165,7 @@ pub(crate) fn prepare_slowly_and_from_a_backup(lab: &Lab) -> Verdict {
         lab,
         &format!("set -f; printf '%s\\n' {settings} pg1-path=/var/lib/postgresql/$V/main >/etc/pgbackrest.conf"),
     )?;
+    lab.record_senders()?;
     says(lab, "srv1", "pgbaton node prepare --address 192.0.2.100 --yes", 0, &[])?;
     says(lab, "srv3", from_backup, REFUSED, &["restore_command is not set"])?;
     everywhere(&only(lab, &["srv1"]), ARCHIVE_AND_BACK_UP)?;

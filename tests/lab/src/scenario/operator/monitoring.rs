@@ -97,6 +97,7 @@ pub(in crate::scenario) fn configure_pgbackrest(lab: &Lab) -> Verdict {
     for node in lab.nodes() {
         lab.run(&node, &["sh", "-ec", install, &settings, BACKUP])?;
     }
+    lab.record_senders()?;
     lab.flush_disks();
     let create = "rm -rf /var/lib/archive/pgbackrest; runuser -u postgres -- pgbackrest --stanza=main stanza-create";
     lab.expect(&lab.primary()?, create, &[0]).map(drop)

@@ -132,6 +132,7 @@ pub(crate) fn with_barman(lab: &Lab) -> Verdict {
         lab.expect(&node, "echo 'host replication postgres samenet trust' >>/etc/postgresql/pg_hba.conf", &[0])?;
         lab.have_files_read(&node)?;
     }
+    lab.record_senders()?;
     // Its checks make the directories that WAL is delivered to.
     lab.type_in(host, "barman check main")?;
     lab.expect(host, &format!("set -e\n{}", example("barman-wal-archive")?), &[0])?;
