@@ -105,7 +105,7 @@ impl Notes {
         self.wal.handed_to.clear();
         self.presence.established = false;
         self.keep_size.read_at = None;
-        self.archiving.due_ms = 0;
+        (self.archiving.due_ms, self.archiving.unpublished_since_ms) = (0, None);
         self.next_start.digest = None;
         self.rejoin.cloned_behind = false;
         self.standby.followed_timeline = None;

@@ -10,6 +10,7 @@ use super::unarchived::{self, ASIDE, FAILURE, ready};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::read_small;
+use crate::policy::archive::files::WalFile;
 use crate::policy::archive::readings::{ArchiveCause, Backlog};
 use crate::sys::Deadline;
 
@@ -57,7 +58,9 @@ fn overdue_aside(wal: &Wal, has_archiver: bool) -> io::Result<Vec<String>> {
         let refused = wal.unsent().refused;
         names.retain(|name| !refused.contains_key(name));
     } else if let Some(extent) = wal.extent()? {
-        names.retain(|name| parse(name, wal.segment).is_none_or(|file| !extent.waiting.has(file)));
+        // Until a successor publishes an extent, this node has its own.
+        let is_taken_over = |file: WalFile| file.timeline() < extent.reached.timeline && extent.waiting.has(file);
+        names.retain(|name| !parse(name, wal.segment).is_some_and(is_taken_over));
     }
     Ok(names)
 }

@@ -12,6 +12,7 @@ use crate::instance::Instance;
 use crate::instance::files::io::{mode_for, read_small, replace};
 use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
+use crate::instance::process::left_behind;
 use crate::policy::archive::command::archive_command_for;
 use crate::sys::{Deadline, ProgramError};
 
@@ -63,7 +64,7 @@ fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Res
     let command = archive_command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
     // pgBackRest prints its errors on standard output.
     let shell = as_server_would(instance, &owner, &format!("(\n{command}\n) >&2"), &LONGEST.as_secs().to_string());
-    match shell.run_leaving_children(Deadline::after(2 * LONGEST)) {
+    match left_behind::marked(instance, shell).run_leaving_children(Deadline::after(2 * LONGEST)) {
         Ok(_) => unarchived::release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
         Err(ProgramError::Failed { status, message, .. }) => {
             Err(format!("archive_command fails with {name} ({status}): {message}"))

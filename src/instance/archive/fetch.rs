@@ -28,7 +28,7 @@ pub(super) fn route_to(instance: &Instance, host: &str) -> Result<Route, String>
     Ok(Route::upstream(instance, deadline)?.to(instance, host, deadline))
 }
 
-/// Puts the other node's file among those that are set aside, and notes in the extent that it waits here.
+/// Puts the other node's file among those that are set aside.
 pub(super) fn fetch(instance: &Instance, route: &Route, wal: &Wal, file: WalFile) -> Result<(), String> {
     let (name, copy) = (status::name(file, wal.segment), wal.pg_wal.join("pgbaton-copy"));
     let copied = download(instance, route, wal, file, &copy);
@@ -70,9 +70,5 @@ fn keep(wal: &Wal, file: WalFile, copy: &Path) -> io::Result<()> {
     create_directories(&aside.join(STATUS))?;
     std::fs::rename(copy, aside.join(&name))?;
     unarchived::make_status(&aside, &name)?;
-    sync_directory(&aside)?;
-    // The archiver may have sent it before a monitor looks.
-    let Some(mut extent) = wal.extent()? else { return Ok(()) };
-    extent.waiting.insert(file, wal.segment);
-    wal.store_extent(Some(&extent))
+    sync_directory(&aside)
 }

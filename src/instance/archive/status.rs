@@ -3,13 +3,14 @@
 //! The archiver looks only for status files that end in `.ready`, and a primary removes no segment without a `.done`
 //! (pgarch.c, xlogarchive.c). A file waits as long as it has a `.ready`, or is [set aside](unarchived).
 
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::unarchived::{self, ASIDE, STATUS};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
-use crate::instance::files::io::{mode_for, read_small, read_up_to, remove_file, replace, sync_directory};
+use crate::instance::files::io::{in_place_of, mode_for, read_small, read_up_to, remove_file, replace, sync_directory};
 use crate::instance::wal::history_files::{is_placeholder, number_of};
 use crate::instance::wal::segments::{file_names, is_written, name_of_segment, parse_segment_name};
 use crate::policy::archive::extent::Extent;
@@ -17,7 +18,7 @@ use crate::policy::archive::files::WalFile;
 use crate::policy::archive::placeholders::HistoryFile;
 use crate::policy::archive::refusal::Unsent;
 use crate::sys::Deadline;
-use crate::types::{Lsn, Timeline};
+use crate::types::{History, Lsn, Timeline};
 
 const EXTENT: &str = "pgbaton-archived";
 const UNSENT: &str = "pgbaton-unsent";
@@ -82,11 +83,24 @@ impl Wal {
         self.pg_wal.join(ASIDE).join(name).exists()
     }
 
-    /// The files that are not archived yet. A status file may have outlived its segment.
-    pub(crate) fn waiting(&self) -> io::Result<Vec<WalFile>> {
+    pub(super) fn is_done(&self, name: &str) -> bool {
+        unarchived::status(&self.pg_wal, name, "done").exists()
+    }
+
+    /// The files of this history that are not archived yet. A status file may have outlived its segment.
+    pub(crate) fn waiting(&self, history: &History) -> io::Result<Vec<WalFile>> {
         let mut names = unarchived::ready(&self.pg_wal)?;
         names.retain(|name| self.pg_wal.join(name).exists());
-        Ok([self.parse_all(names), self.aside()?].concat())
+        let mut files = [self.parse_all(names), self.aside()?].concat();
+        files.retain(|file| file.is_on(history, self.segment));
+        Ok(files)
+    }
+
+    /// Marks the [superseded](WalFile::is_superseded) segments as archived, so that they are not set aside.
+    pub(crate) fn skip_superseded(&self, history: &History) -> io::Result<()> {
+        let mut names = unarchived::ready(&self.pg_wal)?;
+        names.retain(|name| parse(name, self.segment).is_some_and(|file| file.is_superseded(history, self.segment)));
+        names.iter().try_for_each(|name| unarchived::replace_by_done(&self.pg_wal, name))
     }
 
     /// Whether the archiver has yet to send the file of this name.
@@ -123,6 +137,24 @@ impl Wal {
         sync_directory(&self.pg_wal.join(STATUS))
     }
 
+    /// Gives the archiver a copy of a file that is set aside. The file itself stays until the archive has it, because a
+    /// checkpoint may be removing that name and its status from `pg_wal` right now (`RemoveXlogFile` in xlog.c).
+    pub(super) fn give_to_archiver(&self, file: WalFile) -> io::Result<()> {
+        // It may have been fetched or copied here just now, and be archived before a monitor looks.
+        if let Some(mut extent) = self.extent()?.filter(|extent| !extent.waiting.has(file)) {
+            extent.waiting.insert(file, self.segment);
+            self.store_extent(Some(&extent))?;
+        }
+        let name = name(file, self.segment);
+        in_place_of(&self.pg_wal.join(&name), |copy| {
+            fs::copy(self.pg_wal.join(ASIDE).join(&name), copy)?;
+            // Recovery may need it.
+            File::open(copy)?.sync_all()
+        })?;
+        remove_file(&unarchived::status(&self.pg_wal, &name, "done"))?;
+        unarchived::make_status(&self.pg_wal, &name)
+    }
+
     /// Sets aside the files that 0.4.0 has hidden from the archiver.
     pub(crate) fn set_hidden_aside(&self) -> io::Result<()> {
         let mut names = unarchived::ready(&self.pg_wal)?;
@@ -157,7 +189,7 @@ impl Wal {
         let aside = self.pg_wal.join(ASIDE);
         if aside.exists() && self.aside()?.is_empty() {
             // A status file may have been left over.
-            let _ = std::fs::remove_dir_all(aside.join(STATUS));
+            let _ = fs::remove_dir_all(aside.join(STATUS));
             unarchived::remove_empty(&aside);
         }
         Ok(())

@@ -250,7 +250,7 @@ pub(super) fn remove_empty(aside: &Path) -> bool {
 
 /// Returns one file to the server's archiver. The hard link stays until the status file protects it, because a
 /// checkpoint may be removing the symbolic link right now.
-pub(super) fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
+fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
     let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
     remove_file(&status(pg_wal, name, "done"))?;
     in_place_of(&there, |second| fs::hard_link(&here, second))?;
@@ -263,10 +263,9 @@ pub(super) fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
 /// Removes an archived file, or moves it back if the server has not removed its link yet: a recovery may need it.
 pub(super) fn release(pg_wal: &Path, name: &str) -> io::Result<()> {
     let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
-    if fs::symlink_metadata(&there).is_ok() {
+    if there.is_symlink() && here.exists() {
         fs::rename(&here, &there)?;
     }
-    // If both names are links to one file, rename(2) keeps both.
     remove_file(&here)?;
     remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
 }

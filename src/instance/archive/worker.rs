@@ -4,6 +4,7 @@
 //! one file at a time, so the present timeline's WAL never waits behind more than that. It may be killed at any point: the
 //! next worker begins anew. Its session fails when the server stops, which ends it too.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 use std::io;
 use std::time::Duration;
@@ -83,6 +84,29 @@ pub(crate) fn begin(instance: &Instance, resource: &str, orders: &Orders) -> Res
     launch::spawn_itself(instance, resource, &["rejoin", "0"], &variables)
 }
 
+/// The archiver tries a file three times, a second apart, even if it has been set aside since (`pgarch_ArchiverCopyLoop`).
+/// A success would then leave no status file, and the file would later pass for one that the last primary has sent in part.
+/// So the remaining attempts are made at once, while the archive still refuses.
+pub(crate) fn use_up_attempts(
+    instance: &Instance,
+    session: &Session,
+    failed: &str,
+    deadline: Deadline,
+) -> Result<(), SqlError> {
+    let mut before = archiver::statistics(session, deadline)?;
+    let (mut pace, pause) = (Pace::up_to(Duration::from_millis(20)), Deadline::after(Duration::from_secs(1)));
+    let last_attempt = before.failures + 2;
+    progress::wake_archiver(instance);
+    while before.failing() == Some(failed) && before.failures < last_attempt && pace.step(pause) {
+        let now = archiver::statistics(session, deadline)?;
+        if now.failures != before.failures {
+            progress::wake_archiver(instance);
+        }
+        before = now;
+    }
+    Ok(())
+}
+
 /// The work of that process. The monitor starts another if files are left.
 pub(crate) fn work(instance: &Instance, orders: &str) {
     match work_under_lock(instance, orders) {
@@ -104,6 +128,7 @@ fn work_under_lock(instance: &Instance, orders: &str) -> Result<(), Halt> {
         wal,
         refused: Vec::new(),
         accepts_others: false,
+        is_given: Cell::new(false),
     };
     // A restore_command that hangs must not look like a worker that does not exit.
     lock.without(|| worker.send_all(&orders.offers))
@@ -119,6 +144,9 @@ struct Worker<'a> {
     refused: Vec<WalFile>,
     /// Whether the archive has accepted a segment since its last refusal.
     accepts_others: bool,
+    /// Whether the archiver has the file that is being offered. Setting files aside marks them as archived too, and must not
+    /// be taken for its success.
+    is_given: Cell<bool>,
 }
 
 impl Worker<'_> {
@@ -129,6 +157,9 @@ impl Worker<'_> {
         while let new @ [_, ..] =
             &self.aside(|file| self.why_kept(file).is_none() && !self.refused.contains(&file))?[..]
         {
+            if self.statistics()?.failing().is_some() {
+                self.require_acceptance()?;
+            }
             new.iter().try_for_each(|file| self.send(*file))?;
         }
         self.retry(&self.aside(|file| self.why_kept(file).is_some() && !self.refused.contains(&file))?)?;
@@ -155,6 +186,11 @@ impl Worker<'_> {
 
     /// Offers a file that is set aside. After the first refusal it makes sure that the rest are worth trying.
     fn send(&mut self, file: WalFile) -> Result<(), Halt> {
+        // After a quick switchover and back, this node still keeps what its successor has archived.
+        let is_archived = self.wal.locked(Wal::extent)?.is_some_and(|extent| extent.has(file));
+        if is_archived || file.is_superseded(&self.history, self.wal.segment) {
+            return Ok(self.wal.locked(|wal| wal.release(&[file]))?);
+        }
         if self.offer(file)? == Answer::Taken {
             return Ok(());
         }
@@ -255,31 +291,38 @@ impl Worker<'_> {
         Ok(verdict(refused, commands::compare(self.instance, &name, &path, file.begin())?))
     }
 
-    /// Gives the archiver a file. Unless the archive takes it, it is set aside again.
+    /// Has the archiver try a file that is set aside, and forgets it if the archive takes it.
     fn offer(&mut self, file: WalFile) -> Result<Answer, Halt> {
         let (name, before) = (self.name(file), self.statistics()?);
-        let answer = self.watch_archiver(&before, |now, has_failed| {
-            if has_failed && now.last_failed.as_deref() == Some(&name) && self.wal.is_ready(&name) {
-                return Ok(Some(Answer::Refused));
-            }
-            self.wal.locked(|wal| {
-                // It goes aside again with any other file of an earlier timeline that the archive refuses meanwhile.
-                if wal.is_aside(&name) {
-                    return unarchived::put_back(&wal.pg_wal, &name).map(|()| None);
-                }
-                Ok((!wal.is_ready(&name)).then_some(Answer::Taken))
-            })
-        });
-        self.wal.locked(|wal| {
-            if wal.is_ready(&name) {
-                unarchived::set_aside(&wal.pg_wal, vec![name.clone()])?;
-            }
-            wal.release(&[])
-        })?;
-        match answer {
-            Ok(Answer::Taken) => self.accepts_others |= file.begin().is_some(),
-            Ok(Answer::Refused) | Err(_) => self.accepts_others = false,
+        self.release_last_archived(&before)?;
+        if !self.wal.is_aside(&name) {
+            return Ok(Answer::Taken);
         }
+        self.is_given.set(false);
+        let answer = self.watch_archiver(&before, |now, has_failed| {
+            if self.is_given.get() && self.wal.is_ready(&name) {
+                let is_refused = has_failed && now.last_failed.as_deref() == Some(&name);
+                return Ok(is_refused.then_some(Answer::Refused));
+            }
+            if self.is_given.get() && self.wal.is_done(&name) {
+                return Ok(Some(Answer::Taken));
+            }
+            self.wal.locked(|wal| wal.give_to_archiver(file))?;
+            self.is_given.set(true);
+            progress::wake_archiver(self.instance);
+            Ok(None)
+        });
+        let is_taken = matches!(answer, Ok(Answer::Taken));
+        self.wal.locked(|wal| {
+            if is_taken {
+                return wal.release(&[file]);
+            }
+            if wal.is_ready(&name) {
+                unarchived::set_aside(&wal.pg_wal, vec![name])?;
+            }
+            Ok(())
+        })?;
+        self.accepts_others = is_taken && (self.accepts_others || file.begin().is_some());
         progress::wake_archiver(self.instance);
         answer
     }
@@ -296,11 +339,19 @@ impl Worker<'_> {
         }
         let size = self.wal.segment;
         self.watch_archiver(&before, |now, _| {
+            self.release_last_archived(now)?;
             let last = now.last_archived.as_deref().and_then(|name| status::parse(name, size)?.begin());
             Ok(last.filter(|begin| begin.0 + size > before.end_of_wal.0))
         })?;
         self.accepts_others = true;
         Ok(())
+    }
+
+    /// The archiver may succeed with a file after it has been set aside: see [`use_up_attempts`].
+    fn release_last_archived(&self, now: &Statistics) -> io::Result<()> {
+        let name = now.last_archived.as_deref().filter(|name| self.wal.is_aside(name));
+        let Some(file) = name.and_then(|name| status::parse(name, self.wal.segment)) else { return Ok(()) };
+        self.wal.locked(|wal| wal.release(&[file]))
     }
 
     /// The archiver would send a placeholder before the present timeline's history file. And while it fails with that
@@ -320,6 +371,7 @@ impl Worker<'_> {
         outcome: impl Fn(&Statistics, bool) -> io::Result<Option<T>>,
     ) -> Result<T, Halt> {
         let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(250)), Deadline::after(PATIENCE));
+        let mut woken_after = None;
         loop {
             let now = self.statistics()?;
             let has_failed = now.failures != before.failures;
@@ -329,8 +381,10 @@ impl Worker<'_> {
             if let Some(failed) = now.failing().filter(|_| has_failed) {
                 self.clear_way(failed)?;
             }
-            // That also ends its pause of a second between two attempts.
-            progress::wake_archiver(self.instance);
+            // That ends its pause of a second between two attempts, and that of a minute after the third.
+            if woken_after.replace(now.failures) != Some(now.failures) {
+                progress::wake_archiver(self.instance);
+            }
             if !pace.step(deadline) {
                 return Err(Halt::Unavailable);
             }
@@ -338,9 +392,13 @@ impl Worker<'_> {
     }
 
     fn clear_way(&self, failed: &str) -> Result<(), Halt> {
-        let is_blocked =
-            self.wal.locked(|wal| Ok(!wal.clear_way(failed, self.history.last().timeline)? && wal.is_ready(failed)))?;
-        if is_blocked { Err(Halt::Unavailable) } else { Ok(()) }
+        if self.wal.locked(|wal| wal.clear_way(failed, self.history.last().timeline))? {
+            if unarchived::is_wal(failed) {
+                self.is_given.set(false);
+            }
+            return Ok(());
+        }
+        if self.wal.is_ready(failed) { Err(Halt::Unavailable) } else { Ok(()) }
     }
 
     fn statistics(&self) -> Result<Statistics, SqlError> {

@@ -41,19 +41,25 @@ pub(crate) struct Queue<'a> {
 }
 
 impl Extent {
-    /// That of a primary which has inherited none. It knows only of its own timeline, and of what waits.
+    /// That of a primary which has inherited none. It vouches only for its own timeline: another node may keep a file
+    /// that is older, although still older ones wait here.
     pub(crate) fn first(queue: Queue<'_>) -> Extent {
-        let mut needed = Position { timeline: Timeline(queue.reached.timeline.0.max(2) - 1), end: queue.reached.end };
+        let (own, before) = (queue.reached.timeline, |timeline: Timeline| Timeline(timeline.0.max(2) - 1));
+        let mut reached = Position { timeline: before(own), end: queue.reached.end };
+        let mut needed = reached;
         for file in queue.waiting {
             match *file {
-                WalFile::History(timeline) => needed.timeline = needed.timeline.min(Timeline(timeline.0.max(2) - 1)),
-                WalFile::Segment { begin, .. } => needed.end = needed.end.min(begin),
+                WalFile::History(timeline) => needed.timeline = needed.timeline.min(before(timeline)),
+                WalFile::Segment { timeline, begin } => {
+                    needed.end = needed.end.min(begin);
+                    if timeline == own {
+                        reached.end = reached.end.min(begin);
+                    }
+                }
             }
         }
         let nothing = WalSet::default();
-        let start =
-            Extent { reached: needed, needed, archived: nothing.clone(), waiting: nothing, retain_from: needed.end };
-        start.advanced(queue)
+        Extent { reached, needed, archived: nothing.clone(), waiting: nothing, retain_from: needed.end }.advanced(queue)
     }
 
     /// A file that the primary has written or had waiting, and that no longer waits, is archived.
@@ -135,12 +141,12 @@ struct Outline {
 
 impl Outline {
     fn of(extent: &Extent) -> Outline {
-        let Extent { needed, archived, retain_from, .. } = extent;
+        let Extent { needed, archived, waiting, retain_from, .. } = extent;
         let histories = archived.histories.around(u64::from(needed.timeline.0) + 1);
         let last = histories.and_then(|range| u32::try_from(range.end - 1).ok()).map_or(needed.timeline, Timeline);
         let stretch = retain_from.0.checked_sub(1).and_then(|last| archived.segments.around(last));
         let from = stretch.map_or(*retain_from, |range| Lsn(range.start));
-        let lacking = Ranges::of(needed.end.0..from.0).without(&archived.segments);
+        let lacking = Ranges::of(needed.end.0..from.0).without(&archived.segments).without(&waiting.segments);
         Outline {
             from: Position { timeline: needed.timeline, end: from },
             until: Position { timeline: last, end: *retain_from },
@@ -259,6 +265,12 @@ mod tests {
     }
 
     #[test]
+    fn a_primary_without_an_extent_vouches_for_no_earlier_timeline() {
+        let extent = Extent::first(queue(at(4, 9), &[segment(1, 5)])).advanced(queue(at(4, 10), &[]));
+        assert_eq!(missing(&extent), [segment(3, 6), segment(3, 7), segment(3, 8)]);
+    }
+
+    #[test]
     fn a_base_backup_ends_a_gap_and_archives_nothing() {
         let extent = inherited("1 0/2000000 3 0/6000000 -").advanced(queue(at(4, 9), &[segment(3, 8)]));
         let extent = extent.advanced(queue(at(4, 10), &[]));
@@ -276,9 +288,9 @@ mod tests {
         let extent = before.advanced(Queue { refused: &waiting[..1], ..queue(at(4, 12), &waiting) });
         assert_eq!((extent.retain_from, extent.gap(), extent.has(segment(3, 7))), (at(4, 11).end, None, false));
 
-        // 0.4.0 reads the first five words, and must not take the refused file for archived.
+        // 0.4.0 reads the first five words, and must neither take the refused file for archived nor send it for a gap.
         let text = extent.to_string();
-        assert!(text.starts_with("1 0/8000000 4 0/B000000 0/7000000 - "), "{text}");
+        assert!(text.starts_with("1 0/8000000 4 0/B000000 - - "), "{text}");
         assert_eq!(text.parse(), Ok(extent));
     }
 

@@ -35,6 +35,13 @@ impl WalFile {
         }
     }
 
+    /// Whether this is a segment with a fork, or beyond it, under the name of the timeline that ends there. Like a
+    /// `.partial` file it is not worth keeping: a restore reads the next timeline's segment instead. A checkpoint offers it
+    /// to the archiver if `archive_mode` was off at the time of the fork.
+    pub(crate) fn is_superseded(self, history: &History, size: u64) -> bool {
+        self.begin().is_some_and(|begin| self.timeline() < WalFile::on(history, begin, size).timeline())
+    }
+
     /// Whether a restore along the history may ask for it. That includes the history files of skipped timelines.
     pub(crate) fn is_on(self, history: &History, size: u64) -> bool {
         match self {
@@ -198,6 +205,8 @@ mod tests {
         assert_eq!(set.files(&history, 1 << 24).collect::<Vec<_>>(), files);
         assert_eq!(WalSet::of(files, 1 << 24).to_string(), text);
         assert!(!segment(1, 6).is_on(&history, 1 << 24));
+        let all = [segment(1, 5), segment(1, 6), segment(3, 6), segment(4, 7)];
+        assert_eq!(all.map(|file| file.is_superseded(&history, 1 << 24)), [false, true, false, false]);
     }
 
     proptest! {

@@ -46,9 +46,14 @@ pub(crate) struct Demotion {
 }
 
 impl Demotion {
-    /// Whether the files that wait are left to the next primary. Only when the database is being stopped do no clients
-    /// wait, and a restore or an upgrade that follows needs the archive complete.
+    /// Whether the shutdown leaves the files that wait to another archiver: the next primary's, or with `always` this
+    /// server's own once it is a standby. Otherwise they could stay unarchived for long, and a restore or an upgrade that
+    /// follows needs the archive complete.
     pub(crate) fn leaves_backlog(self) -> bool {
-        self.mode != ArchiveMode::Off && (self.is_promotion_planned || !self.is_stop_planned)
+        match self.mode {
+            ArchiveMode::Off => false,
+            ArchiveMode::On => self.is_promotion_planned,
+            ArchiveMode::Always => self.is_promotion_planned || !self.is_stop_planned,
+        }
     }
 }

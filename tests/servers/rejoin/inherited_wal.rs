@@ -437,6 +437,43 @@ fn a_primary_that_returns_early_sends_nothing_and_keeps_everything() {
     assert_eq!(scene.senders(&[&scene.old, &scene.new]), ["srv2"]);
 }
 
+/// The archive refuses a file that it has, and nothing could verify that.
+#[test]
+fn a_switchover_and_back_sends_no_file_twice() {
+    let scene = Scene::new(Setup::WithoutRestoreCommand);
+    for (from, to) in [(&scene.old, &scene.new), (&scene.new, &scene.old)] {
+        scene.cluster.take_address_away();
+        from.call("demote").meta("notify_promote_uname", &to.name).run().expect_code(0);
+        assert!(from.data.join("pg_wal/unarchived").exists());
+        promote(&scene.cluster, to, &[&to.name]);
+        wait_until("the archiver has nothing left", || {
+            round(to, 8);
+            waiting(to).is_empty()
+        });
+        assert_eq!(to.sql("select failed_count from pg_stat_archiver"), "0");
+        expect_following(from, to);
+    }
+}
+
+/// Archiving was switched on after that timeline had ended, and a checkpoint has offered its last segment since.
+#[test]
+fn the_last_segment_of_a_timeline_is_not_kept_under_its_own_name() {
+    let scene = Scene::new(Setup::WithRestoreCommand);
+    scene.fail_over();
+    scene.await_whole(&[]);
+    let pg_wal = scene.new.data.join("pg_wal");
+    let mut names =
+        fs::read_dir(scene.archive.path()).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+    let last = names.find_map(|name| Some(name.strip_suffix(".partial")?.to_owned())).unwrap();
+    scene.new.write("lags", "");
+    fs::copy(scene.path(&format!("{last}.partial")), pg_wal.join(&last)).unwrap();
+    own(&pg_wal.join(&last));
+    scene.new.write(&format!("pg_wal/archive_status/{last}.ready"), "");
+    scene.cluster.take_address_away();
+    scene.new.call("demote").meta("notify_promote_uname", "srv1").run().expect_code(0);
+    assert!(!waiting(&scene.new).contains(&last), "{:?}", waiting(&scene.new));
+}
+
 /// 0.4.0 hid a refused segment from the archiver by another status file.
 #[test]
 fn what_the_last_release_has_withheld_is_archived_after_an_upgrade() {

@@ -137,7 +137,7 @@ fn a_former_primary_archives_by_itself_if_no_primary_takes_its_wal_over() {
     cluster.attributes.set(&format!("pgbaton_archived-{}", cluster.resource), "srv2", "");
     archive.open();
     round(&old, 0);
-    assert_eq!(archive.lacks(&segments), segments);
+    assert!(segments.iter().all(|name| old.data.join("pg_wal/unarchived").join(name).exists()));
     wait_until("the archive has everything", || {
         change_notes(&old, |notes| notes["archiving"]["unpublished_since_ms"] = 0.into());
         round(&old, 0);

@@ -8,6 +8,7 @@ use crate::instance::archive::status::{Wal, with_wal};
 use crate::instance::archive::unarchived;
 use crate::instance::files::{control, settings};
 use crate::instance::process::progress;
+use crate::instance::wal::timelines;
 use crate::policy::archive::Demotion;
 use crate::policy::archive::extent::Queue;
 use crate::sys::{Pace, Running};
@@ -50,10 +51,12 @@ pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
     if notes.published.timeline != Some(timeline.0) {
         return None;
     }
+    let history = timelines::lineage_of(cx.instance(), timeline).ok()?;
     let finish = move |wal: &Wal| {
+        wal.skip_superseded(&history)?;
         let Some(stored) = wal.extent()? else { return Ok(None) };
         let reached = Position { timeline, end: wal.end_of_archived(timeline)?.unwrap_or(stored.reached.end) };
-        let extent = stored.advanced(Queue { reached, waiting: &wal.waiting()?, refused: &[], size });
+        let extent = stored.advanced(Queue { reached, waiting: &wal.waiting(&history)?, refused: &[], size });
         // The attribute does not outlast a stop of all nodes.
         wal.store_extent(Some(&extent))?;
         Ok(Some(extent))

@@ -35,8 +35,10 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
         round.notes.inherited_on = Some(own);
     }
     (round.notes.retained_from, round.notes.retained, round.notes.readings.not_retained) = (None, 0, None);
+    // After a demotion, the successor gets the whole time to publish its extent.
+    round.notes.unpublished_since_ms = None;
 
-    let extent = update_extent(round, own)?;
+    let extent = update_extent(round, &history)?;
     note_gap(round, &extent, &history);
     if round.notes.published_extent != Some(extent.to_string()) {
         round.publish_extent(Some(&extent))?;
@@ -105,14 +107,14 @@ fn last_extent(round: &Round<'_>, history: &History) -> Result<Option<Extent>, F
 }
 
 /// Enters what the archiver has sent since the last round.
-fn update_extent(round: &mut Round<'_>, own: Timeline) -> Result<Extent, Failure> {
-    let size = round.notes.segment;
+fn update_extent(round: &mut Round<'_>, history: &History) -> Result<Extent, Failure> {
+    let (own, history, size) = (history.last().timeline, history.clone(), round.notes.segment);
     // In this order: a segment that is completed in between is among those that wait.
     let end = archiver::flushed(round.session, round.deadline).map_err(Failure::of)?;
     let reached = Position { timeline: own, end: Lsn(end.segment_at(size) * size) };
     let (extent, waiting) = round.with_wal(move |wal| {
         let (stored, refused) = (wal.extent()?, refused_files(wal, size)?);
-        let waiting = wal.waiting()?;
+        let waiting = wal.waiting(&history)?;
         let queue = Queue { reached, waiting: &waiting, refused: &refused, size };
         let mut extent = stored.clone().map_or_else(|| Extent::first(queue), |stored| stored.advanced(queue));
         if extent.gap().is_some() {

@@ -8,7 +8,6 @@ use crate::cluster::{archive, finish};
 use crate::instance::Session;
 use crate::instance::archive::status::{self, Wal};
 use crate::instance::archive::worker::{self, Offer, Orders, RETRIES};
-use crate::instance::process::progress;
 use crate::instance::rejoin::supervisor;
 use crate::instance::server::archiver;
 use crate::policy::archive::ArchiveMode;
@@ -93,9 +92,10 @@ impl Round<'_> {
     pub(super) fn clear_way(&mut self, own: Timeline) -> Result<(), Failure> {
         let statistics = archiver::statistics(self.session, self.deadline).map_err(Failure::of)?;
         let Some(failed) = statistics.failing().map(str::to_owned) else { return Ok(()) };
-        if !supervisor::is_at_work(self.cx.instance()) && self.with_wal(move |wal| wal.clear_way(&failed, own))? {
-            progress::wake_archiver(self.cx.instance());
+        let name = failed.clone();
+        if !supervisor::is_at_work(self.cx.instance()) && self.with_wal(move |wal| wal.clear_way(&name, own))? {
             self.notes.worker_due_ms = 0;
+            worker::use_up_attempts(self.cx.instance(), self.session, &failed, self.deadline).map_err(Failure::of)?;
         }
         Ok(())
     }

@@ -23,7 +23,7 @@ use crate::types::{Failure, History, Lsn, Timeline};
 /// nothing, or runs 0.3.0 or earlier.
 const UNPUBLISHED: Duration = Duration::from_secs(120);
 
-/// A standby that was just cloned, or lags, lacks segments that the archive is about to get anyway.
+/// A standby that was just cloned lacks segments that the archive is about to get anyway.
 const LASTING: Duration = Duration::from_secs(20);
 
 /// What the other nodes publish.
@@ -95,8 +95,9 @@ fn follow_extent(round: &mut Round<'_>, extent: &Extent, history: &History, repl
     let size = round.notes.segment;
     let (known, lineage) = (extent.clone(), history.clone());
     let (aside, in_wal) = round.with_wal(move |wal| {
-        let (archived, mut aside): (Vec<_>, Vec<_>) = wal.aside()?.into_iter().partition(|file| known.has(*file));
-        wal.release(&archived)?;
+        let is_needless = |file: &WalFile| known.has(*file) || file.is_superseded(&lineage, size);
+        let (needless, mut aside): (Vec<_>, Vec<_>) = wal.aside()?.into_iter().partition(is_needless);
+        wal.release(&needless)?;
         let is_whole = |file: WalFile| {
             let is_known = file.timeline() <= known.reached.timeline && file.is_on(&lineage, size);
             is_known && file.begin().is_none_or(|begin| begin.0 + size <= replayed.0)
@@ -111,7 +112,12 @@ fn follow_extent(round: &mut Round<'_>, extent: &Extent, history: &History, repl
     let free = volume::wal_volume(round.cx.instance()).map_err(Failure::of)?.free;
     let from = affordable(wanted, replayed, free, || keep_size::in_wal(round.cx.instance(), size));
     round.notes.retained_from = Some(from);
-    note_not_retained(round, WalFile::on(history, extent.retain_from, size), extent)?;
+    // A failover would fork off before a segment that this standby has yet to receive.
+    let oldest = Some(WalFile::on(history, extent.retain_from, size));
+    note_not_retained(
+        round,
+        oldest.filter(|file| extent.waiting.has(*file) && extent.retain_from.0 + size <= replayed.0),
+    )?;
     // It may be running archive_command, from the time when no primary published anything.
     if supervisor::is_at_work(round.cx.instance()) {
         return Ok(WalSet::default());
@@ -120,11 +126,12 @@ fn follow_extent(round: &mut Round<'_>, extent: &Extent, history: &History, repl
 }
 
 /// Notes whether this standby lacks the `oldest` segment that waits on the primary.
-fn note_not_retained(round: &mut Round<'_>, oldest: WalFile, extent: &Extent) -> Result<(), Failure> {
-    let lacks_it = extent.waiting.has(oldest) && !round.with_wal(move |wal| Ok(wal.has(oldest)))?;
-    let since = lacks_it.then(|| round.notes.not_retained_since_ms.unwrap_or_else(ms_since_boot));
+fn note_not_retained(round: &mut Round<'_>, oldest: Option<WalFile>) -> Result<(), Failure> {
+    let lacking = round.with_wal(move |wal| Ok(oldest.filter(|file| !wal.has(*file))))?;
+    let since = lacking.map(|_| round.notes.not_retained_since_ms.unwrap_or_else(ms_since_boot));
+    let has_lasted = since.is_some_and(|since| time_since(since) >= LASTING);
     round.notes.not_retained_since_ms = since;
-    round.notes.readings.not_retained = since.filter(|since| time_since(*since) >= LASTING).map(|_| round.name(oldest));
+    round.notes.readings.not_retained = lacking.filter(|_| has_lasted).map(|file| round.name(file));
     Ok(())
 }
 
