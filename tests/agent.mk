@@ -10,8 +10,8 @@
 THREADS ?= $(shell echo $$(($$(nproc) * 2)))
 CARGO_TEST = $(CARGO) test --locked --no-fail-fast $(ONLY:%=--package %)
 SANDBOX_RUNNER = --config 'target."cfg(unix)".runner=["$(abspath $(LAB))","sandbox","--"]'
-# The sandbox has no control groups, so these run outside of it.
-CGROUP_TESTS = sys::cgroup::
+# The sandbox has neither control groups nor nft, so these run outside of it.
+HOST_TESTS = sys::cgroup:: instance::tickle::
 LONG_TESTS = $(if $(SHORT),,--include-ignored)
 # Without the colons, "sync" would match every test that has the word in its name.
 SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(subject)),,::))
@@ -33,8 +33,8 @@ test-properties: has-cargo
 test-agent: lab-deps lab-build
 ifeq ($(SUBJECT),)
 	$(if $(ONLY),,$(CARGO_TEST) --package pgbaton-lab)
-	$(CARGO_TEST) $(SANDBOX_RUNNER) -- --include-ignored --skip $(CGROUP_TESTS)
-	$(CARGO_TEST) --lib -- --include-ignored $(CGROUP_TESTS)
+	$(CARGO_TEST) $(SANDBOX_RUNNER) -- --include-ignored $(HOST_TESTS:%=--skip %)
+	$(CARGO_TEST) --lib -- --include-ignored $(HOST_TESTS)
 endif
 ifeq ($(filter-out pgbaton,$(ONLY)),)
 	$(CARGO_TEST) $(SANDBOX_RUNNER) --test servers -- --test-threads $(THREADS) $(LONG_TESTS) $(SUBJECT_FILTERS)

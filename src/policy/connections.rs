@@ -1,8 +1,8 @@
 //! The connections of the virtual addresses, which a new primary needs to wake their clients.
 //!
 //! A lost node closes no connection, and a client that waits for an answer sends nothing that could be refused. So the
-//! primary keeps giving the other nodes this list. The node that gets an address sends each client a TCP acknowledgement
-//! with a wrong sequence number. The client answers with the right one, and the kernel resets the connection. One that is
+//! primary keeps giving the other nodes this list. The node that gets an address sends each client a TCP packet with
+//! a wrong sequence number. The client answers with the right one, and the kernel resets the connection. One that is
 //! alive is not disturbed, so an outdated list does no harm.
 //!
 //! In the text, `@` marks a server's address. Each client's address after it has its ports in ascending order, as the

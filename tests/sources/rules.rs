@@ -113,15 +113,9 @@ fn has_unsafe(tokens: TokenStream) -> bool {
 }
 
 /// Files that may start a program as root although its name is not in the source, or start one without `Program`: the
-/// administrator's own editor, `stty`, this executable, a command of Pacemaker's that is also printed, and `tickle_tcp`
-/// from a fixed list of root's directories.
-const STARTS_AS_ROOT: [&str; 5] = [
-    "operator/editor.rs",
-    "operator/setup/secrets.rs",
-    "operator/schedule.rs",
-    "cluster/record.rs",
-    "instance/tickle.rs",
-];
+/// administrator's own editor, `stty`, this executable, and a command of Pacemaker's that is also printed.
+const STARTS_AS_ROOT: [&str; 4] =
+    ["operator/editor.rs", "operator/setup/secrets.rs", "operator/schedule.rs", "cluster/record.rs"];
 
 /// A path that is computed may lead to a program that the system user has written, so it must be `owned_by` that user.
 pub(crate) fn unknown_programs_as_root(tree: &Tree) -> Vec<String> {

@@ -88,7 +88,6 @@ pub(crate) fn healthy() -> Facts {
         corosync: Ok(healthy_corosync()),
         systemd: Ok(healthy_systemd()),
         removes_ipc: Ok(false),
-        has_tickle_tcp: Ok(true),
         sbd: Ok(pairs("SBD_WATCHDOG_TIMEOUT=10")),
         ..Facts::of(overview, "pgbaton".to_owned())
     }
@@ -192,7 +191,6 @@ const FAULTS: &[Case] = &[
         it.unlogged = Unlogged { tables, unknown: Some("refused".to_owned()) };
     }),
     ("logind removes shared memory", |it| it.removes_ipc = Ok(true)),
-    ("no tickle_tcp", |it| it.has_tickle_tcp = Ok(false)),
     ("no dbname", |it| local(it).lacks_database = true),
     ("no primary", |it| it.overview.status.members.clear()),
     ("on the primary", |it| it.overview.here = Some(node("srv1"))),
@@ -317,7 +315,7 @@ fn what_was_not_seen_is_never_ok() {
     let why = || "unknown".to_owned();
     (facts.local, facts.corosync, facts.systemd) = (Err(why()), Err(why()), Err(why()));
     facts.backup_tool = Err(why());
-    (facts.has_tickle_tcp, facts.former_manager, facts.restore_status) = (Err(why()), Err(why()), Err(why()));
+    (facts.former_manager, facts.restore_status) = (Err(why()), Err(why()));
     for answers in [&mut facts.servers, &mut facts.streaming, &mut facts.rewinding] {
         answers[0].1 = Err(Silence::NotAsked(why()));
     }

@@ -97,7 +97,6 @@ pub(crate) struct Facts {
     pub(crate) systemd: Known<Systemd>,
     /// Whether logind removes the system user's shared memory when its last session ends.
     pub(crate) removes_ipc: Known<bool>,
-    pub(crate) has_tickle_tcp: Known<bool>,
     /// The variables in this node's configuration of SBD.
     pub(crate) sbd: Known<Pairs>,
     /// Whether the watchdog that it names is the kernel's own.
@@ -182,7 +181,6 @@ impl Facts {
             corosync: Err(unknown()),
             systemd: Err(unknown()),
             removes_ipc: Err(unknown()),
-            has_tickle_tcp: Err(unknown()),
             sbd: Err(unknown()),
             has_softdog: false,
             poolers: None,

@@ -256,7 +256,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
         .forbids(&[Demote])
         .unless_ignored(),
-    local("wake-clients", clients::waking, "a failover that wakes the address's clients"),
+    setup("wake-clients", clients::waking, "a failover that wakes the address's clients"),
     setup_under(QUORUM, pacemaker::quorum_policy),
     // The setup of Corosync, fencing and systemd.
     setup("token", corosync::token, "a token as short as the machines allow"),

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -47,15 +46,14 @@ pub(crate) fn work(cx: &Context) -> Result<(), Failure> {
     if listed.is_empty() {
         return Ok(());
     }
-    let program = tickle::program().ok_or_else(|| Failure::generic("tickle_tcp of resource-agents is missing"))?;
-    each_concurrently(&listed, |(server, clients)| wake(cx, &program, *server, clients.clone())).into_iter().collect()
+    each_concurrently(&listed, |(server, clients)| wake(cx, *server, clients.clone())).into_iter().collect()
 }
 
 fn own_list(cx: &Context) -> Result<Connections, Failure> {
     connections::given_to(cx.cluster(), &cx.node.name()?, Deadline::after(STEP)).map_err(Failure::of)
 }
 
-fn wake(cx: &Context, program: &Path, server: SocketAddr, mut clients: Clients) -> Result<(), Failure> {
+fn wake(cx: &Context, server: SocketAddr, mut clients: Clients) -> Result<(), Failure> {
     let has_arrived = await_arrival(server.ip());
     if !has_arrived {
         return Ok(());
@@ -74,7 +72,7 @@ fn wake(cx: &Context, program: &Path, server: SocketAddr, mut clients: Clients) 
         if !address::is_local(server.ip()) {
             break;
         }
-        result = tickle::send(program, server, &clients, Deadline::after(STEP));
+        result = tickle::send(server, &clients, Deadline::after(STEP));
     }
     result.map_err(Failure::of)
 }
