@@ -4,7 +4,7 @@
 //! follows it fetches the history of every number in between (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c).
 //!
 //! A promotion archives only its own history file, so the agent has the placeholders archived:
-//! see [`crate::policy::archive::placeholders`].
+//! see `policy::archive::placeholders`.
 //!
 //! A server targets the newest timeline that has a history file (`findNewestTimeLine` in timeline.c). If its own WAL is
 //! not part of that history, it exits ("requested timeline is not a child of this server's history") or first replays
