@@ -22,7 +22,6 @@ use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::stop::{Budget, budget};
 use crate::policy::rejoin::repair::drops_overrides;
 use crate::policy::standby_health::{Course, Facts, Health, Stall, judge, restarts};
-use crate::policy::sync::target::Wish;
 use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, NodeName, Role, Timeline};
@@ -127,10 +126,6 @@ pub(crate) fn restart_at_torn_record(
 /// monitor comes before the primary has published its timeline, and synchronous commits would wait for the second.
 pub(crate) fn restart_if_confined(cx: &Context, primary: &NodeName, timeline: Timeline) -> Result<(), Failure> {
     let parameters = &cx.request.parameters;
-    // Without synchronous commits the address, which waits for this, is more urgent.
-    if !Wish::is_on(parameters) {
-        return Ok(());
-    }
     let Some(overrides @ Override::OnTimeline(own)) = processes::overrides(cx.instance()) else { return Ok(()) };
     if !drops_overrides(overrides, timeline, None, &parameters.start_opts) {
         return Ok(());
