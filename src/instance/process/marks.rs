@@ -1,4 +1,4 @@
-//! What the agent tells the health checks about a postmaster. They can ask neither Pacemaker nor the agent's notes.
+//! What the agent tells the health checks and commands about a postmaster. They can ask neither Pacemaker nor the agent's notes.
 //!
 //! A file named after the resource has its process id, its start time, and the end in milliseconds since the boot.
 //! Nothing has to remove the file: it counts for no later postmaster, and not for long if nobody renews it.
@@ -19,6 +19,8 @@ pub(crate) enum Mark {
     Draining,
     /// It is a standby that gets no closer to its primary, which a single look cannot tell.
     Stalled,
+    /// A login has waited for a lock. Looking for such logins among thousands of processes takes too long for every login.
+    Locked,
 }
 
 impl Mark {
@@ -26,6 +28,7 @@ impl Mark {
         Path::new(match self {
             Mark::Draining => "/run/pgbaton-draining",
             Mark::Stalled => "/run/pgbaton-stalled",
+            Mark::Locked => "/run/pgbaton-locked",
         })
     }
 }

@@ -107,7 +107,12 @@ pub(crate) fn libraries(instance: &Instance) -> Option<BTreeSet<String>> {
 
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
 pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
-    of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))
+    !waiting_logins(instance).is_empty()
+}
+
+/// The process and title of each such login.
+pub(in crate::instance) fn waiting_logins(instance: &Instance) -> Vec<(i32, String)> {
+    of(instance).all().into_iter().map(|pid| (pid, title(pid))).filter(|(_, title)| is_waiting_login(title)).collect()
 }
 
 /// The backends of the clients that have logged in.

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::error::SqlError;
+use super::locked;
 use super::login::options;
 use super::row::{FIELD, NULL, RECORD, Row};
 use super::session::{self, Session};
@@ -154,6 +155,8 @@ pub(super) fn run_statements(
 ) -> Result<Vec<Row>, SqlError> {
     match connect(instance, deadline) {
         Ok(session) => statements.iter().try_fold(Vec::new(), |_, statement| session.query(statement, deadline)),
+        // Such a login would wait for the same lock, and keep a WAL sender.
+        Err(refusal) if locked::earlier_login(instance, &instance.parameters.pgdatabase).is_some() => Err(refusal),
         Err(refusal @ SqlError::Refused(_)) => {
             let Some(psql) = psql(instance, deadline) else { return Err(refusal) };
             let text = psql.args(statements.iter().flat_map(|statement| ["-c", statement])).run(deadline);

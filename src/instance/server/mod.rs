@@ -6,6 +6,7 @@ pub mod error;
 pub mod failover_slots;
 pub(crate) mod forewarning;
 pub mod loaded;
+pub(in crate::instance) mod locked;
 pub mod login;
 pub mod observe;
 pub mod replay;

@@ -12,6 +12,7 @@ use std::time::Duration;
 use postgres::Client;
 
 use super::error::SqlError;
+use super::locked;
 use super::login::Login;
 use super::row::Row;
 use crate::instance::Instance;
@@ -24,11 +25,6 @@ use crate::types::Role;
 
 /// The time allowed for the server's first reply after a failed connection, even if the deadline has passed.
 const FIRST_REPLY: Duration = Duration::from_millis(500);
-
-/// The reason given when logins wait for a lock. On a standby that has lost its primary, only a promotion ends the
-/// transaction.
-pub(in crate::instance) const LOCKED: &str =
-    "its logins wait for a lock on a system catalog or the database; end the transaction that holds it, on the primary";
 
 /// An open connection.
 #[derive(Debug)]
@@ -52,6 +48,9 @@ pub(super) fn log_in(
     let Place { host, port, .. } = place;
     if host.starts_with('/') && !Path::new(host).join(format!(".s.PGSQL.{port}")).exists() {
         return Err(SqlError::NoListener(format!("{host}:{port}")));
+    }
+    if let Some(waiter) = locked::earlier_login(instance, database) {
+        return Err(locked_out(instance, place, database, waiter, deadline));
     }
     let owner = instance.owner().map_err(|e| SqlError::Broken(e.to_string()))?;
     // The directory's owner counts too, so that a typo in `system_user` hides no server.
@@ -79,10 +78,10 @@ pub(super) fn log_in(
     let timing = Timing::begin(|| format!("login of {:?} to {database:?} at {:?}", login.user, session.target));
     owner.spawn_thread(Box::new(work)).map_err(|e| SqlError::Broken(e.to_string()))?;
     let connected = match session.receive(deadline.at_most(deadline.remaining() / 2)) {
-        Err(SqlError::Timeout(..)) if processes::login_waits_for_lock(instance) => {
-            Err(SqlError::Refused(LOCKED.to_owned()))
-        }
-        Err(SqlError::Timeout(..)) => await_slow_login(instance, &session, deadline),
+        Err(SqlError::Timeout(..)) => match locked::waiting_login(instance, database) {
+            Some(waiter) => Err(locked_out(instance, place, database, waiter, deadline)),
+            None => await_slow_login(instance, &session, deadline),
+        },
         connected => connected,
     };
     timing.end(|| connected.as_ref().map_or_else(failed, |_| "connected".to_owned()));
@@ -93,6 +92,18 @@ pub(super) fn log_in(
         }
         Err(error) => Err(error),
     }
+}
+
+/// The answer in place of a login to `database`, where the process `waiter` waits for a lock.
+fn locked_out(instance: &Instance, place: &Place, database: &str, waiter: i32, deadline: Deadline) -> SqlError {
+    locked::mark(instance);
+    if database == locked::OTHER_DATABASE {
+        return locked::refusal(None);
+    }
+    let deadline = deadline.at_most(Duration::from_secs(1).min(deadline.remaining() / 2));
+    let other = log_in(instance, place, locked::OTHER_DATABASE, deadline);
+    let holder = other.and_then(|session| session.value(&locked::query_for_holder(waiter), deadline));
+    locked::refusal(holder.ok().flatten().and_then(|pid| pid.parse().ok()))
 }
 
 /// Among thousands of clients that reconnect, a login may outlast any patience. A server that has admitted others

@@ -839,6 +839,32 @@ fn a_standby_whose_logins_wait_for_the_lock_of_a_lost_primary_is_promoted() {
     assert_eq!(standby.sql("select count(*) from pg_class where relname = 'gone'"), "0");
 }
 
+#[test]
+fn logins_that_wait_for_a_lock_do_not_pile_up() {
+    let cluster = Cluster::new();
+    let primary = cluster.node("srv1");
+    primary.run_as_primary();
+    let monitor = || primary.call("monitor").parameter("sync", "on").timeout(10_000).run().expect_code(8);
+    let waiting = || working_in(&primary.data).iter().filter(|it| it.title.contains("startup waiting")).count();
+    let mut client = primary.connect().unwrap();
+    let holder: i32 = client.query_one("select pg_backend_pid()", &[]).unwrap().get(0);
+    client.batch_execute("begin; lock pg_class in access exclusive mode").unwrap();
+    let cure = format!("psql template1 -c 'select pg_terminate_backend({holder})'");
+    let answers = [(); 4].map(|()| monitor());
+    assert_eq!(answers.iter().map(|answer| answer.logged(&cure)).sum::<usize>(), 1, "{answers:#?}");
+    assert_eq!(waiting(), 1);
+    let reasons = cluster.attributes.all(&format!("pgbaton-{}-reason", cluster.resource));
+    assert!(reasons["srv1"].contains(&cure), "{reasons:?}");
+
+    let mut other = primary.login("postgres").dbname("template1").connect(postgres::NoTls).unwrap();
+    other.batch_execute(&format!("select pg_terminate_backend({holder})")).unwrap();
+    wait_until("the login has ended", || waiting() == 0);
+    wait_until("the agent is admitted", || {
+        monitor();
+        cluster.attributes.state("srv1") != "refuses the agent"
+    });
+}
+
 /// A plain `kill` of the postmaster, and a pool that keeps its connections.
 #[test]
 #[ignore = "long"]
