@@ -52,6 +52,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         unmonitored::record_down_in_maintenance(cx);
     } else if !probe && code != ExitCode::NotRunning {
         unmonitored::note_monitored(cx);
+        cx.notes.log_ended_warnings();
     }
     Ok(code)
 }

@@ -102,12 +102,22 @@ impl Notebook {
         is_due
     }
 
-    /// Logs a warning, unless it is the same as the last one logged by this method.
+    /// Logs a warning when it begins to apply. Call it for as long as it does.
     pub(crate) fn warn_once(&self, why: &str) {
-        if self.load().logged.warning.as_deref() != Some(why) {
-            log::warn!("{why}");
-            self.change(|notes| notes.logged.warning = Some(why.to_owned()));
-        }
+        self.change(|notes| {
+            if notes.logged.applies(why, ms_since_boot()) {
+                log::warn!("{why}");
+            }
+        });
+    }
+
+    /// Logs which of those warnings have ended.
+    pub(crate) fn log_ended_warnings(&self) {
+        self.change(|notes| {
+            for warning in notes.logged.take_ended(ms_since_boot()) {
+                log::info!("this warning has not applied for two minutes: {warning}");
+            }
+        });
     }
 
     fn write(&self, notes: &Notes) -> io::Result<()> {

@@ -240,7 +240,7 @@ pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
         notes.rejoin.cloned_behind &= !(streams && notes.standby.looks_without_stream == 0);
         notes.standby.looks_without_stream = looks;
         if streams {
-            (notes.logged.warning, notes.server.relaunch) = (None, None);
+            notes.server.relaunch = None;
         } else {
             notes.standby.upstream_trusted_until_ms = 0;
         }

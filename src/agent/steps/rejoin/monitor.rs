@@ -175,10 +175,7 @@ fn clone_or_keep_waiting(cx: &Context, plan: &Plan) -> Result<ExitCode, Failure>
             }
             Ok(report_progress(cx, &clone))
         }
-        (Prospect::Clone | Prospect::Wait, _) => {
-            cx.notes.change(|notes| notes.logged.warning = None);
-            Ok(report_progress(cx, plan))
-        }
+        (Prospect::Clone | Prospect::Wait, _) => Ok(report_progress(cx, plan)),
         // The primary is to be found at the other site, whatever the scores here.
         (Prospect::Nobody, _) if cx.standby_site().is_some() => Ok(report_progress(cx, plan)),
         (Prospect::Nobody, _) => {
