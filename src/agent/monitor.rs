@@ -106,7 +106,7 @@ fn look_after(cx: &Context, role: Role, session: Option<&Session>) -> Result<Opt
     next_start::look_after(cx, session);
     reachability::look_after(cx, role, session);
     warnings::look_after(cx, session);
-    clients::listing::look_after(cx, role);
+    clients::listing::look_after(cx, role, session);
     Ok(condition)
 }
 
@@ -153,7 +153,7 @@ fn look_after_recovery(cx: &Context, watch: &mut Watch) -> Outcome {
         _ => {
             if role == Role::Standby {
                 // The new primary stops waking clients before a long replay has ended.
-                clients::listing::look_after(cx, role);
+                clients::listing::look_after(cx, role, None);
             }
             if let Some(condition) = rejoin::repair::repair_closed(cx)? {
                 return Ok(report::publish(cx, &condition));

@@ -1,6 +1,7 @@
 //! The running server, asked by SQL.
 
 pub mod archiver;
+pub(crate) mod clients;
 pub mod connect;
 pub mod error;
 pub mod failover_slots;

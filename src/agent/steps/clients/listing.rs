@@ -7,14 +7,19 @@ use crate::agent::context::Context;
 use crate::agent::notes::ClientNotes;
 use crate::cluster::cib::Cib;
 use crate::cluster::{self, ClusterError, members};
-use crate::instance::address;
 use crate::instance::process::connections;
+use crate::instance::server::clients;
+use crate::instance::{Session, address};
 use crate::policy::connections::Connections;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Role, stable_hash};
 
-/// With a monitor every 2 s, no list is more than 10 s old. Each change is a line in every node's log.
-const BETWEEN_LISTS_MS: u64 = 7_000;
+/// With a monitor every 2 s, every connection that is 10 s old is listed.
+const BETWEEN_LISTS_MS: u64 = 5_000;
+
+/// Younger connections are not listed. Each change of the list is a line in every node's log, and those of clients that
+/// connect for each request have ended long before a failover.
+const LEAST_AGE: Duration = Duration::from_secs(2);
 
 /// How often the addresses and the nodes are read. An unchanged list is then written again, in case a node has lost it.
 const BETWEEN_QUERIES_MS: u64 = 60_000;
@@ -23,14 +28,14 @@ const BETWEEN_QUERIES_MS: u64 = 60_000;
 const AFTER_PROMOTION_MS: u64 = 1_500;
 
 /// The last step of a monitor.
-pub(crate) fn look_after(cx: &Context, role: Role) {
+pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
     if cx.request.parameters.wake_clients() == Ok(false) {
         return;
     }
     let deadline = cx.deadline().at_most((cx.deadline().remaining() / 2).min(Duration::from_secs(2)));
     let mut noted = cx.notes.load().clients;
     let result = match role {
-        Role::Primary => give_to_standbys(cx, &mut noted, deadline),
+        Role::Primary => give_to_standbys(cx, session, &mut noted, deadline),
         Role::Standby => give_to_primary(cx, &mut noted, deadline),
     };
     // Also after an error, or each monitor would wait for the slow tool again.
@@ -45,13 +50,18 @@ pub(crate) fn after_promotion(cx: &Context) {
     cx.notes.change(|notes| notes.clients = ClientNotes { list_due_ms, ..ClientNotes::default() });
 }
 
-fn give_to_standbys(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
+fn give_to_standbys(
+    cx: &Context,
+    session: Option<&Session>,
+    noted: &mut ClientNotes,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
     let now = ms_since_boot();
     if now < noted.list_due_ms {
         return Ok(());
     }
     noted.list_due_ms = now + BETWEEN_LISTS_MS;
-    let established = established(cx, deadline);
+    let mut established = established(cx, deadline);
     if established.is_empty() {
         return Ok(());
     }
@@ -62,6 +72,13 @@ fn give_to_standbys(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -
         if queried.is_ok() {
             (noted.query_due_ms, noted.digest) = (now + BETWEEN_QUERIES_MS, None);
         }
+    }
+    established.retain(|(server, _)| noted.addresses.contains(&server.ip()));
+    let session = session.filter(|_| !established.is_empty());
+    if let Some(lasting) =
+        session.and_then(|it| clients::older_than(it, LEAST_AGE, deadline.at_most(deadline.remaining() / 3)))
+    {
+        established.retain(|(_, client)| lasting.contains(client));
     }
     let list = list_of(cx, established, &noted.addresses);
     let digest = Some(stable_hash(&list.to_string()));
