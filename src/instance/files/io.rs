@@ -119,7 +119,8 @@ pub(in crate::instance) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io
     const NAME_MAX: usize = 255;
     let fits = to.file_name().unwrap_or_default().len() + SUFFIX.len() <= NAME_MAX;
     let temporary = if fits { beside(to, SUFFIX) } else { to.with_file_name(SUFFIX) };
-    replace_atomically(to, &temporary, make)?;
+    // Half a copy may have taken the volume's last space.
+    replace_atomically(to, &temporary, make).inspect_err(|_| drop(remove_file(&temporary)))?;
     // If both names are links to one file, rename(2) keeps both.
     remove_file(&temporary)
 }
