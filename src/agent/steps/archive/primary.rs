@@ -10,6 +10,7 @@ use crate::instance::archive::worker::Offer;
 use crate::instance::process::progress;
 use crate::instance::server::archiver;
 use crate::instance::wal::timelines;
+use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::extent::{Extent, Queue};
 use crate::policy::archive::files::{WalFile, WalSet};
 use crate::policy::archive::placeholders;
@@ -112,12 +113,16 @@ fn update_extent(round: &mut Round<'_>, history: &History) -> Result<Extent, Fai
     // In this order: a segment that is completed in between is among those that wait.
     let end = archiver::flushed(round.session, round.deadline).map_err(Failure::of)?;
     let reached = Position { timeline: own, end: Lsn(end.segment_at(size) * size) };
+    let archives_always = round.notes.mode == ArchiveMode::Always;
     let (extent, waiting) = round.with_wal(move |wal| {
         let (stored, refused) = (wal.extent()?, refused_files(wal, size)?);
         let waiting = wal.waiting(&history)?;
         let queue = Queue { reached, waiting: &waiting, refused: &refused, size };
         let mut extent = stored.clone().map_or_else(|| Extent::first(queue), |stored| stored.advanced(queue));
-        if extent.gap().is_some() {
+        if extent.gap().is_some() && archives_always {
+            // It has archived the earlier timelines itself, as a standby, which keeps no extent.
+            extent.needed.end = extent.reached.end;
+        } else if extent.gap().is_some() {
             extent = wal.start_of_last_backup()?.into_iter().fold(extent, Extent::after_backup);
         }
         if stored.as_ref() != Some(&extent) {
