@@ -12,7 +12,6 @@ use crate::instance::reconnection;
 use crate::ocf::{Moment, Operation};
 use crate::policy::election::patience::is_decided;
 use crate::policy::sync::plan::Occasion;
-use crate::policy::sync::target::Wish;
 use crate::sys::concurrently;
 use crate::types::ExitCode;
 
@@ -115,9 +114,7 @@ fn after_promotion(cx: &Context) {
     );
     // A primary that is demoted and stays has sent whole records.
     let is_switchover = cx.request.notification.is_switchover();
-    // The address waits for this notification. Unless commits wait for a standby too, a restart is left to the monitor.
-    let may_restart = Wish::is_on(&cx.request.parameters) && is_decided && has_server && !is_switchover;
-    if let (Some(timeline), [primary], true) = (timeline, &candidates[..], may_restart) {
+    if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && has_server && !is_switchover) {
         let restarted = standby_health::restart_at_torn_record(cx, primary, timeline)
             .and_then(|_| standby_health::restart_if_confined(cx, primary, timeline));
         if let Err(failure) = restarted {

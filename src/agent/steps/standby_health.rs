@@ -22,12 +22,16 @@ use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::stop::{Budget, budget};
 use crate::policy::rejoin::repair::drops_overrides;
 use crate::policy::standby_health::{Course, Facts, Health, Stall, judge, restarts};
+use crate::policy::sync::target::Wish;
 use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 use crate::types::{Failure, NodeName, Role, Timeline};
 
 /// The time for stopping a standby that nobody can wait for, and the least that a restart is begun with.
 const BRIEF_STOP: Duration = Duration::from_secs(4);
+
+/// The time for stopping one while only the address waits. It then replays more, which no commit waits for.
+const HASTY_STOP: Duration = Duration::from_millis(400);
 
 /// Judges this standby, and notes its progress for the next monitor.
 pub(super) fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
@@ -115,8 +119,10 @@ pub(crate) fn restart_at_torn_record(
     let Some(lacking) = torn_record::find(cx, primary, timeline) else { return Ok(None) };
     check_restart(cx, &session)?;
     log::info!("this standby waits for the rest of a record that {primary} does not have; restarting it");
-    let launching = Launching::on_course(cx);
-    stop_briefly(cx)?;
+    let mut launching = Launching::on_course(cx);
+    // It would panic before its next monitor, so the address has to wait for the stop. It need not wait for the recovery.
+    launching.returns_at_once = cx.request.notification.event.is_some() && !Wish::is_on(&cx.request.parameters);
+    stop_within(cx, if launching.returns_at_once { HASTY_STOP } else { BRIEF_STOP })?;
     torn_record::supply(cx, lacking);
     startup::launch_standby(cx, Check::Nothing, launching)?;
     Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
@@ -126,6 +132,10 @@ pub(crate) fn restart_at_torn_record(
 /// monitor comes before the primary has published its timeline, and synchronous commits would wait for the second.
 pub(crate) fn restart_if_confined(cx: &Context, primary: &NodeName, timeline: Timeline) -> Result<(), Failure> {
     let parameters = &cx.request.parameters;
+    // Without synchronous commits the address, which waits for this, is more urgent.
+    if !Wish::is_on(parameters) {
+        return Ok(());
+    }
     let Some(overrides @ Override::OnTimeline(own)) = processes::overrides(cx.instance()) else { return Ok(()) };
     if !drops_overrides(overrides, timeline, None, &parameters.start_opts) {
         return Ok(());
@@ -141,7 +151,7 @@ pub(crate) fn restart_if_confined(cx: &Context, primary: &NodeName, timeline: Ti
     let theirs = primary_history::fetch(cx, (primary, timeline), (system, own), deadline)?;
     check_restart(cx, &session)?;
     log::info!("the server was started {overrides}; restarting it to follow {primary}");
-    stop_briefly(cx)?;
+    stop_within(cx, BRIEF_STOP)?;
     // Until the stop, its archive could deliver more of the old timeline.
     let launching = match cx.comparison().of_stopped(&theirs.record).known() {
         Some(None) => Launching::on_course(cx),
@@ -151,8 +161,8 @@ pub(crate) fn restart_if_confined(cx: &Context, primary: &NodeName, timeline: Ti
 }
 
 /// After a promotion the address waits for this, so a long restartpoint is cut short.
-fn stop_briefly(cx: &Context) -> Result<(), Failure> {
-    let time = BRIEF_STOP.min(cx.deadline().remaining() / 2);
+fn stop_within(cx: &Context, time: Duration) -> Result<(), Failure> {
+    let time = time.min(cx.deadline().remaining() / 2);
     let kill = cx.deadline().remaining() / 2;
     shutdown::stop(cx.instance(), Budget { kill, ..budget(time) }, &[], &|| false).map_err(Failure::of)?;
     Ok(())

@@ -43,16 +43,8 @@ fn expect_following_for_good(standby: &Node, primary: &Node) {
     expect_following(standby, primary);
 }
 
-fn expect_restart_by_monitor(standby: &Node, primary: &Node) {
-    wait_until("it follows", || {
-        standby.call("monitor").run().expect_code(0);
-        primary.sql("select count(*) from pg_stat_replication where replay_lsn = pg_current_wal_lsn()") == "1"
-    });
-    expect_following_for_good(standby, primary);
-}
-
 #[test]
-fn a_standby_that_commits_wait_for_follows_at_once() {
+fn a_standby_that_has_voted_follows_at_once() {
     at_once(&[false, true], |has_archive| {
         let (cluster, new, other, old) = torn();
         cluster.attributes.set_address("srv2", new.sockets.to_str().unwrap());
@@ -63,26 +55,30 @@ fn a_standby_that_commits_wait_for_follows_at_once() {
         let promotion = Promotion::new(&new, &["srv2", "srv3"]);
         promotion.announce(&[&new, &other]);
         promotion.promote().expect_code(0);
-        let notify = promotion.told(other.call("notify")).parameter("sync", "on");
-        notify.meta("notify_type", "post").meta("notify_operation", "promote").run().expect_code(0);
+        promotion.conclude(&other);
         cluster.move_address_to(&new);
         expect_following_for_good(&other, &new);
     });
 }
 
 #[test]
-fn without_sync_the_address_does_not_wait_for_the_restart() {
+fn without_sync_the_address_does_not_wait_for_the_recovery() {
     let (cluster, new, other, _old) = torn();
     cluster.attributes.set_address("srv2", new.sockets.to_str().unwrap());
+    other.configure("restore_command = 'while test -e slow; do sleep 0.1; done; false'");
     other.run_as_standby();
     let (promotion, before) = (Promotion::new(&new, &["srv2", "srv3"]), other.postmaster());
     promotion.announce(&[&new, &other]);
     promotion.promote().expect_code(0);
+    other.write("slow", "");
     promotion.conclude(&other);
-    assert_eq!(other.postmaster(), before);
+    assert_ne!(other.postmaster(), before);
+    assert_ne!(other.seen(), Seen::Standby);
+    // The clients are back before the standby.
     cluster.move_address_to(&new);
-    new.call("monitor").run().expect_code(8);
-    expect_restart_by_monitor(&other, &new);
+    write_segments(&new, 2);
+    fs::remove_file(other.data.join("slow")).unwrap();
+    expect_following_for_good(&other, &new);
 }
 
 #[test]
@@ -100,7 +96,11 @@ fn a_standby_that_has_missed_the_notification_is_restarted_by_its_monitor() {
     let (cluster, new, other, _old) = torn();
     other.run_as_standby();
     promote(&cluster, &new, &["srv2"]);
-    expect_restart_by_monitor(&other, &new);
+    wait_until("it follows", || {
+        other.call("monitor").run().expect_code(0);
+        new.sql("select count(*) from pg_stat_replication where replay_lsn = pg_current_wal_lsn()") == "1"
+    });
+    expect_following_for_good(&other, &new);
 }
 
 /// The part of the record counts as WAL to replay, and the archive's work looks like replay.

@@ -41,6 +41,8 @@ pub(crate) struct Launching {
     pub(super) is_compared: bool,
     /// It is not launched within a promotion, which has written the `synchronous_standby_names` that it needs.
     pub(super) stays_standby: bool,
+    /// Clients wait for this action and not for this server, so its recovery is left to the monitor.
+    pub(crate) returns_at_once: bool,
 }
 
 impl Launching {

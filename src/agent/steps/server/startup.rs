@@ -81,7 +81,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
             }
             let fetches = progress::fetches_for(cx.instance()).is_some();
             let recovery = Recovery { waited: since.elapsed(), idle: watch.idle_for(), fetches };
-            if is_left_to_itself(recovery, time, cx.deadline().remaining()) {
+            if launched.returns_at_once || is_left_to_itself(recovery, time, cx.deadline().remaining()) {
                 launched.server.iter().for_each(|_| configuration::note_started(cx));
                 recovery::note_recovery(cx);
                 log::debug!("verdict on the recovery: left to itself, from {recovery:?}");
