@@ -279,7 +279,7 @@ fn slots_that_hold_wal_for_the_archive_do_not_time_out() {
     scene.old.sql("checkpoint");
     scene.exchange();
     scene.new.sql("checkpoint");
-    assert_eq!(scene.new.sql("select count(invalidation_reason), count(*) from pg_replication_slots"), "0|1");
+    assert_eq!(scene.new.sql("select count(invalidation_reason) || '|' || count(*) from pg_replication_slots"), "0|1");
 }
 
 /// The archive is down for longer than the standby can afford.
