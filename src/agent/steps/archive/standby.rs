@@ -127,7 +127,10 @@ fn follow_extent(round: &mut Round<'_>, extent: &Extent, history: &History, repl
 
 /// Notes whether this standby lacks the `oldest` segment that waits on the primary.
 fn note_not_retained(round: &mut Round<'_>, oldest: Option<WalFile>) -> Result<(), Failure> {
-    let lacking = round.with_wal(move |wal| Ok(oldest.filter(|file| !wal.has(*file))))?;
+    let lacking = match oldest {
+        Some(file) if !round.with_wal(move |wal| Ok(wal.has(file)))? => Some(file),
+        _ => None,
+    };
     let since = lacking.map(|_| round.notes.not_retained_since_ms.unwrap_or_else(ms_since_boot));
     let has_lasted = since.is_some_and(|since| time_since(since) >= LASTING);
     round.notes.not_retained_since_ms = since;
