@@ -10,7 +10,7 @@ use crate::instance::files::io::remove_file;
 use crate::instance::files::{control, settings};
 use crate::instance::process::{environment, left_behind, shell};
 use crate::instance::wal::segments::segment_name;
-use crate::policy::archive::command::archive_command_for;
+use crate::policy::archive::command::restore_command_for;
 use crate::policy::archive::refusal::Comparison;
 use crate::sys::{Deadline, Owner, Program, ProgramError};
 use crate::types::{Lsn, Position};
@@ -64,7 +64,7 @@ pub(super) fn compare(instance: &Instance, name: &str, own: &Path, begin: Option
     };
     let (owner, copy) = (instance.owner().map_err(io::Error::other)?, instance.data_directory().join(COPY));
     remove_file(&copy)?;
-    let command = archive_command_for(&command.replace("%r", name), COPY, name);
+    let command = restore_command_for(command, COPY, name);
     let shell = as_server_would(instance, &owner, &command, &DELIVERY.as_secs().to_string());
     // It must not keep the data directory's volume busy after a stop.
     let delivered = left_behind::marked(instance, shell).run_leaving_children(Deadline::after(2 * DELIVERY));
@@ -109,7 +109,7 @@ pub(crate) fn try_restore_command(instance: &Instance, name: &str, seconds: u64,
     // The name may come from another node's server.
     name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.').then_some(())?;
     let command = settings::read_one(instance, "restore_command", deadline).filter(|command| !command.is_empty())?;
-    let command = archive_command_for(&command.replace("%r", name), COPY, name);
+    let command = restore_command_for(&command, COPY, name);
     let command = format!("trap 'rm -f {COPY}' EXIT TERM; (\n{command}\n) >/dev/null 2>&1; echo $?");
     let shell = as_server_would(instance, &instance.owner().ok()?, &command, &seconds.to_string());
     shell.run_leaving_children(deadline).ok()?.trim().parse().ok()
@@ -136,7 +136,7 @@ fn restore(
     longest: Duration,
 ) -> bool {
     let command = settings::read_one(instance, "restore_command", Deadline::after(READ_SETTING)).unwrap_or_default();
-    let command = archive_command_for(&command.replace("%r", name), path, name);
+    let command = restore_command_for(&command, path, name);
     let command = format!("(\n{command}\n) && {afterwards}");
     let seconds = longest.as_secs().to_string();
     // A process that reads a hung volume may ignore all signals.

@@ -79,7 +79,7 @@ impl Wal {
         Ok(self.parse_all(unarchived::aside(&self.pg_wal)?))
     }
 
-    pub(super) fn is_aside(&self, name: &str) -> bool {
+    pub(crate) fn is_aside(&self, name: &str) -> bool {
         self.pg_wal.join(ASIDE).join(name).exists()
     }
 
@@ -119,7 +119,7 @@ impl Wal {
             Some(HistoryFile {
                 timeline: Timeline(number_of(name)?),
                 is_placeholder: is_placeholder(&self.pg_wal.join(name)),
-                is_done: unarchived::status(&self.pg_wal, name, "done").exists(),
+                is_done: self.is_done(name),
             })
         };
         Ok(file_names(&self.pg_wal)?.iter().filter_map(describe).collect())

@@ -1,6 +1,6 @@
 //! What the agent tells the health checks and commands about a postmaster. They can ask neither Pacemaker nor the agent's notes.
 //!
-//! A file named after the resource has its process id, its start time, and the end in milliseconds since the boot.
+//! A file for each instance has its process id, its start time, and the end in milliseconds since the boot.
 //! Nothing has to remove the file: it counts for no later postmaster, and not for long if nobody renews it.
 
 use std::fs::{self, Permissions};

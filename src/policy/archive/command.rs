@@ -19,6 +19,11 @@ pub fn archive_command_for(command: &str, path: &str, name: &str) -> String {
     text + rest
 }
 
+/// `restore_command` for one file. Outside of a recovery no restartpoint is known, so `%r` is that file too.
+pub(crate) fn restore_command_for(command: &str, path: &str, name: &str) -> String {
+    archive_command_for(&command.replace("%r", name), path, name)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -44,7 +44,7 @@ impl Extent {
     /// That of a primary which has inherited none. It vouches only for its own timeline: another node may keep a file
     /// that is older, although still older ones wait here.
     pub(crate) fn first(queue: Queue<'_>) -> Extent {
-        let (own, before) = (queue.reached.timeline, |timeline: Timeline| Timeline(timeline.0.max(2) - 1));
+        let own = queue.reached.timeline;
         let mut reached = Position { timeline: before(own), end: queue.reached.end };
         let mut needed = reached;
         for file in queue.waiting {
@@ -89,7 +89,7 @@ impl Extent {
             self.archived.segments.remove(&(floor(fork.begin).0..u64::MAX));
             self.needed.end = self.needed.end.min(floor(fork.begin));
         }
-        self.reached = Position { timeline: Timeline(own.timeline.0.max(2) - 1), end: floor(own.begin) };
+        self.reached = Position { timeline: before(own.timeline), end: floor(own.begin) };
         Extent { waiting: WalSet::default(), retain_from: self.reached.end, ..self }
     }
 
@@ -122,6 +122,11 @@ impl Extent {
         }
         self
     }
+}
+
+/// The number before this timeline's. The first timeline has no history file, so it stands for itself.
+fn before(timeline: Timeline) -> Timeline {
+    Timeline(timeline.0.max(2) - 1)
 }
 
 /// The timelines after one, up to another.

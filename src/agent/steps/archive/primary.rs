@@ -141,7 +141,7 @@ fn refused_files(wal: &Wal, size: u64) -> io::Result<Vec<WalFile>> {
     for (name, why) in wal.unsent().refused {
         let Some(file) = status::parse(&name, size) else { continue };
         let end = file.begin().map(|begin| Lsn(begin.0 + size));
-        if why == Kept::Unverified && wal.aside()?.contains(&file) && wal.start_of_last_backup()? >= end {
+        if why == Kept::Unverified && wal.is_aside(&name) && wal.start_of_last_backup()? >= end {
             wal.release(&[file])?;
         } else {
             refused.push(file);
