@@ -848,7 +848,10 @@ fn logins_that_wait_for_a_lock_do_not_pile_up() {
     let waiting = || working_in(&primary.data).iter().filter(|it| it.title.contains("startup waiting")).count();
     let mut client = primary.connect().unwrap();
     let holder: i32 = client.query_one("select pg_backend_pid()", &[]).unwrap().get(0);
+    // As after any change of a catalog. With this cache, a login gets as far as its lock_timeout.
+    let database = primary.sql("select oid from pg_database where datname = current_database()");
     client.batch_execute("begin; lock pg_class in access exclusive mode").unwrap();
+    fs::remove_file(primary.data.join("base").join(database).join("pg_internal.init")).unwrap();
     let cure = format!("psql template1 -c 'select pg_terminate_backend({holder})'");
     let answers = [(); 4].map(|()| monitor());
     assert_eq!(answers.iter().map(|answer| answer.logged(&cure)).sum::<usize>(), 1, "{answers:#?}");

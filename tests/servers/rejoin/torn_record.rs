@@ -5,7 +5,7 @@ use std::fs;
 use std::sync::Arc;
 
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, Seen};
+use crate::support::node::{Node, Seen, as_owner_of_files, run};
 use crate::support::rejoin::{expect_following, promote, write_segments};
 use crate::support::transition::Promotion;
 use crate::support::{at_once, wait_until};
@@ -65,19 +65,23 @@ fn a_standby_that_has_voted_follows_at_once() {
 fn without_sync_the_address_does_not_wait_for_the_recovery() {
     let (cluster, new, other, _old) = torn();
     cluster.attributes.set_address("srv2", new.sockets.to_str().unwrap());
-    other.configure("restore_command = 'while test -e slow; do sleep 0.1; done; false'");
+    other.configure("restore_command = 'test -p slow && cat slow; false'");
     other.run_as_standby();
-    let (promotion, before) = (Promotion::new(&new, &["srv2", "srv3"]), other.postmaster());
+    // In that time, a notification that waits would give up the archive and see the recovery end.
+    let (promotion, before) = (Promotion::new(&new, &["srv2", "srv3"]).timeout(120_000), other.postmaster());
     promotion.announce(&[&new, &other]);
     promotion.promote().expect_code(0);
-    other.write("slow", "");
+    let slow = other.data.join("slow");
+    run(as_owner_of_files("mkfifo").arg(&slow));
     promotion.conclude(&other);
     assert_ne!(other.postmaster(), before);
     assert_ne!(other.seen(), Seen::Standby);
     // The clients are back before the standby.
     cluster.move_address_to(&new);
     write_segments(&new, 2);
-    fs::remove_file(other.data.join("slow")).unwrap();
+    let writer = fs::File::options().read(true).write(true).open(&slow).unwrap();
+    fs::remove_file(&slow).unwrap();
+    drop(writer);
     expect_following_for_good(&other, &new);
 }
 
