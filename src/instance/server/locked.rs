@@ -1,8 +1,8 @@
 //! Logins that wait for a lock on a system catalog or a database.
 //!
-//! The backend takes those locks before it reads the session's `lock_timeout`, and does not notice that its client has left
-//! (`InitPostgres` in postinit.c). Each login that the agent gives up would keep a connection until the lock is released.
-//! So it begins none while an earlier one waits.
+//! The backend may take those locks before it reads the session's `lock_timeout`, and does not notice that its client has
+//! left (`InitPostgres` in postinit.c). Each login that the agent gives up would keep a connection until the lock is
+//! released. So it begins none while an earlier one waits.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use super::error::SqlError;
 use crate::instance::Instance;
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::process::{processes, progress};
-use crate::types::stable_hash;
+use crate::policy::login::Place;
+use crate::types::{PSQL_OPTIONS, as_user, stable_hash};
 
 /// The reason given when logins wait for a lock. On a standby that has lost its primary, only a promotion ends the
 /// transaction.
@@ -62,12 +63,14 @@ pub(super) fn query_for_holder(waiter: i32) -> String {
     format!("select min(pid) from unnest(pg_blocking_pids({waiter})) pid where pid > 0 and not pg_is_in_recovery()")
 }
 
-pub(super) fn refusal(holder: Option<i32>) -> SqlError {
-    SqlError::Refused(match holder {
-        Some(pid) => format!(
-            "its logins wait for a lock of process {pid}; let that finish, or end it: psql {OTHER_DATABASE} -c 'select \
-             pg_terminate_backend({pid})'"
-        ),
-        None => LOCKED.to_owned(),
-    })
+pub(super) fn refusal(instance: &Instance, place: &Place, holder: Option<i32>) -> SqlError {
+    let Some(pid) = holder else { return SqlError::Refused(LOCKED.to_owned()) };
+    let (psql, port) = (instance.program("psql").display().to_string(), place.port.to_string());
+    let sql = format!("select pg_terminate_backend({pid})");
+    let words =
+        [&[psql.as_str()][..], &PSQL_OPTIONS, &["-h", &place.host, "-p", &port, "-d", OTHER_DATABASE, "-c", &sql]];
+    let cure = as_user(&instance.parameters.system_user, &words.concat());
+    SqlError::Refused(format!(
+        "its logins wait for a lock of process {pid}; let that finish, or end it on that node: {cure}"
+    ))
 }

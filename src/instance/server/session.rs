@@ -98,12 +98,12 @@ pub(super) fn log_in(
 fn locked_out(instance: &Instance, place: &Place, database: &str, waiter: i32, deadline: Deadline) -> SqlError {
     locked::mark(instance);
     if database == locked::OTHER_DATABASE {
-        return locked::refusal(None);
+        return locked::refusal(instance, place, None);
     }
     let deadline = deadline.at_most(Duration::from_secs(1).min(deadline.remaining() / 2));
     let other = log_in(instance, place, locked::OTHER_DATABASE, deadline);
     let holder = other.and_then(|session| session.value(&locked::query_for_holder(waiter), deadline));
-    locked::refusal(holder.ok().flatten().and_then(|pid| pid.parse().ok()))
+    locked::refusal(instance, place, holder.ok().flatten().and_then(|pid| pid.parse().ok()))
 }
 
 /// Among thousands of clients that reconnect, a login may outlast any patience. A server that has admitted others

@@ -852,15 +852,15 @@ fn logins_that_wait_for_a_lock_do_not_pile_up() {
     let database = primary.sql("select oid from pg_database where datname = current_database()");
     client.batch_execute("begin; lock pg_class in access exclusive mode").unwrap();
     fs::remove_file(primary.data.join("base").join(database).join("pg_internal.init")).unwrap();
-    let cure = format!("psql template1 -c 'select pg_terminate_backend({holder})'");
+    let cure = format!("-d template1 -c 'select pg_terminate_backend({holder})'");
     let answers = [(); 4].map(|()| monitor());
     assert_eq!(answers.iter().map(|answer| answer.logged(&cure)).sum::<usize>(), 1, "{answers:#?}");
     assert_eq!(waiting(), 1);
     let reasons = cluster.attributes.all(&format!("pgbaton-{}-reason", cluster.resource));
     assert!(reasons["srv1"].contains(&cure), "{reasons:?}");
 
-    let mut other = primary.login("postgres").dbname("template1").connect(postgres::NoTls).unwrap();
-    other.batch_execute(&format!("select pg_terminate_backend({holder})")).unwrap();
+    let (_, printed) = reasons["srv1"].split_once("on that node: ").unwrap();
+    crate::support::node::run(std::process::Command::new("sh").args(["-c", printed]).current_dir("/"));
     wait_until("the login has ended", || waiting() == 0);
     wait_until("the agent is admitted", || {
         monitor();
