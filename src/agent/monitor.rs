@@ -11,7 +11,8 @@ use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
 use super::steps::server::{recovery, takeover};
 use super::steps::{
-    archive, clients, follow, login_refused, reachability, rejoin, restored, site, slots, standby, sync, warnings,
+    archive, clients, follow, login_refused, reachability, rejoin, remedy, restored, site, slots, standby, sync,
+    warnings,
 };
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
@@ -155,7 +156,7 @@ fn look_after_recovery(cx: &Context, watch: &mut Watch) -> Outcome {
                 // The new primary stops waking clients before a long replay has ended.
                 clients::listing::look_after(cx, role, None);
             }
-            if let Some(condition) = rejoin::repair::repair_closed(cx)? {
+            if let Some(condition) = remedy::for_closed_server(cx)? {
                 return Ok(report::publish(cx, &condition));
             }
             let why_not = if role == Role::Standby { candidacy::stand_while_recovering(cx) } else { None };

@@ -5,7 +5,7 @@ use super::notes::Notes;
 use super::steps::election::{final_position, lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
 use super::steps::server::deferred_start;
-use super::steps::{archive, follow, site, standby_health, sync};
+use super::steps::{archive, follow, remedy, site, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::{processes, progress};
 use crate::instance::reconnection;
@@ -115,9 +115,7 @@ fn after_promotion(cx: &Context) {
     // A primary that is demoted and stays has sent whole records.
     let is_switchover = cx.request.notification.is_switchover();
     if let (Some(timeline), [primary], true) = (timeline, &candidates[..], is_decided && has_server && !is_switchover) {
-        let restarted = standby_health::restart_at_torn_record(cx, primary, timeline)
-            .and_then(|_| standby_health::restart_if_confined(cx, primary, timeline));
-        if let Err(failure) = restarted {
+        if let Err(failure) = remedy::after_failover(cx, primary, timeline) {
             log::warn!("this standby may be slow to follow {primary}: {failure}");
         }
     }

@@ -6,4 +6,5 @@ pub(crate) mod findings;
 pub(crate) mod orders;
 pub mod placeholders;
 pub(crate) mod rejoin;
+pub(crate) mod repair;
 pub(crate) mod states;

@@ -28,6 +28,7 @@ pub(crate) mod pgbouncer;
 pub(crate) mod reachability;
 pub(crate) mod reconnection;
 pub mod rejoin;
+pub(crate) mod remedy;
 pub(crate) mod restore;
 pub(crate) mod secrets;
 pub mod settings;

@@ -19,7 +19,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::lifecycle::monitor::STANDSTILL;
 use super::lifecycle::progress::STALLED;
 use crate::types::{History, Lsn, Position, Timeline};
 
@@ -103,17 +102,6 @@ pub(crate) fn judge(facts: Facts) -> Health {
         (None, None) if facts.course == Course::Same => Health::CaughtUp,
         (None, Some(idle)) if idle >= STALLED => Health::Stalled(Stall::Idle(idle)),
         (None, _) => Health::Advancing,
-    }
-}
-
-/// Whether a plain restart is tried. One that has not helped at this position is not repeated: it would only end the
-/// standby's queries every minute. A standby on another timeline may have diverged, so it is compared with the primary
-/// instead ([`super::rejoin::repair`]).
-pub(crate) fn restarts(stall: Stall, was_restarted_here: bool) -> bool {
-    match stall {
-        Stall::LowerSettings => true,
-        Stall::Timeline => false,
-        Stall::Idle(idle) => idle >= STANDSTILL && !was_restarted_here,
     }
 }
 
@@ -209,12 +197,5 @@ mod tests {
         assert_eq!(look(6, 9000, 3660), Health::Advancing);
         assert!(look(6, 9000, 3670).is_stalled());
         assert_eq!(look(7, 9000, 3671), Health::Advancing);
-    }
-
-    #[test]
-    fn a_restart_that_has_not_helped_is_not_repeated() {
-        assert!(!restarts(Stall::Idle(STALLED), false));
-        assert!(restarts(Stall::Idle(STANDSTILL), false));
-        assert!(!restarts(Stall::Idle(STANDSTILL), true));
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod pgbouncer;
 pub(crate) mod primary;
 pub(crate) mod reachability;
 pub(crate) mod rejoin;
+pub(crate) mod remedy;
 pub(crate) mod report;
 pub(crate) mod restored;
 pub(crate) mod server;

@@ -3,7 +3,7 @@
 use super::election::{candidacy, exclusion, final_position, lineage};
 use super::report::{self, CALL};
 use super::server::overrides;
-use super::{archive, rejoin, standby_health, sync};
+use super::{archive, remedy, standby_health, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
@@ -21,13 +21,6 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
     let (health, course) = standby_health::track(cx, session, &following);
-    if let Health::Stalled(stall) = health {
-        match standby_health::restart_if_due(cx, session, &following, stall) {
-            Ok(None) => {}
-            Ok(restarted) => return restarted,
-            Err(failure) => cx.notes.warn_once(&format!("cannot restart this stalled standby: {failure}")),
-        }
-    }
     let streams = following.streams && !following.from_itself && course != Course::Abandoned;
     if streams {
         archive::look_after_standby(cx, session, &following);
@@ -53,14 +46,17 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
     let is_lost = candidacy::note_stream(cx, streams && candidacy::check_and_note_primary(cx));
     // A server that the agent has confined to its timeline will not leave it, and commits may wait for this standby.
     let is_confined = health == Health::Stalled(Stall::Timeline) && processes::overrides(cx.instance()).is_some();
-    if !is_lost && !is_confined {
+    let is_cut_off = is_lost || is_confined;
+    let stall = if let Health::Stalled(stall) = health { Some(stall) } else { None };
+    if !is_cut_off && stall.is_none() {
         return Some(condition);
     }
-    match rejoin::repair::repair_running(cx, session) {
-        Ok(None) => Some(stand_or_report_why_not(cx, condition)),
-        Ok(repair) => repair,
+    match remedy::for_open_server(cx, session, &following, stall, is_cut_off) {
+        Ok(Some(remedied)) => Some(remedied),
+        Ok(None) if is_cut_off => Some(stand_or_report_why_not(cx, condition)),
+        Ok(None) => Some(condition),
         Err(failure) => {
-            log::warn!("this standby does not stream: {failure}");
+            log::warn!("this standby does not follow: {failure}");
             Some(condition)
         }
     }

@@ -9,7 +9,6 @@ pub(crate) mod obstacles;
 pub mod placing;
 pub(crate) mod plan;
 pub(crate) mod refusal;
-pub mod repair;
 pub(crate) mod reported_wal;
 pub mod requested;
 pub(crate) mod rewind_failure;
@@ -27,6 +26,11 @@ pub mod failure {
     pub use crate::policy::rejoin::attempt::{
         RewindError, error_of_pg_rewind as of_pg_rewind, error_of_query as of_query,
     };
+}
+#[doc(hidden)]
+pub mod repair {
+    pub use crate::compat::repair::{Step, has_waited_enough, leaves_archive, steps, targets_timeline};
+    pub use crate::policy::remedy::{LOOKS, drops_overrides};
 }
 #[doc(hidden)]
 pub mod retention {

@@ -7,12 +7,12 @@
 
 use super::plan::{self, Completed};
 use super::worker::Awaited;
-use super::{marker, repair, worker};
+use super::{marker, worker};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::steps::report;
 use crate::agent::steps::server::startup;
 use crate::agent::steps::server::takeover::Check;
+use crate::agent::steps::{remedy, report};
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::instance::rejoin::marker::{Found, find};
@@ -129,7 +129,7 @@ fn monitor_recovery(cx: &Context, plan: &Plan) -> Option<ExitCode> {
     match cx.node.state() {
         State::Starting if cx.request.meta.probe => Some(ExitCode::Success),
         State::Starting => {
-            let repair = repair::repair_recovering(cx, plan).unwrap_or_else(|failure| {
+            let repair = remedy::for_rejoined_server(cx, plan).unwrap_or_else(|failure| {
                 log::warn!("cannot check or repair this recovering instance: {failure}");
                 None
             });

@@ -62,6 +62,16 @@ impl Launching {
         Launching { is_compared: true, overrides, ..Launching::default() }
     }
 
+    /// For the restart of one that would target another timeline.
+    pub(crate) fn on_timeline(timeline: Timeline) -> Launching {
+        Launching { overrides: Some(Override::OnTimeline(timeline)), ..Launching::default() }
+    }
+
+    /// For the restart of one whose `restore_command` hangs.
+    pub(crate) fn without_archive() -> Launching {
+        Launching { without_archive: true, ..Launching::default() }
+    }
+
     /// Whether this promotion, or the one before it, has given up the archive.
     pub(crate) fn has_left_archive(&self) -> bool {
         self.without_archive
@@ -141,13 +151,17 @@ pub(crate) fn note_relaunch(cx: &Context, launching: &Launching) {
 
 /// Stops a server whose archive hangs, to be restarted without the archive.
 pub(crate) fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+    warn_of_hanging_archive(cx);
+    launching.without_archive = true;
+    stop_for_relaunch(cx, launching)
+}
+
+pub(crate) fn warn_of_hanging_archive(cx: &Context) {
     let s = progress::fetches_for(cx.instance()).unwrap_or_default().as_secs();
     log::warn!(
         "restore_command has not returned for {s} s and blocks the server; restarting the server without its \
          archive; when the archive works again, restart the resource on this node"
     );
-    launching.without_archive = true;
-    stop_for_relaunch(cx, launching)
 }
 
 /// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait

@@ -1,31 +1,11 @@
-//! What is tried for a running standby that is not streaming, and when is it restarted?
-//!
-//! The repairs are tried in order, until one applies:
-//!
-//! | the standby | repairs |
-//! |---|---|
-//! | could follow | drop its overrides; target the primary's timeline; leave a hanging archive |
-//! | is too far behind | drop its overrides; target the primary's timeline; catch up from the archive; rewind or clone |
-//! | has any other trouble | catch up from the archive; rewind or clone |
-//!
-//! It is restarted only while Pacemaker confirms that the primary is promoted, and:
-//!
-//! | to | if |
-//! |---|---|
-//! | drop its overrides | they are obsolete, and `start_opts` names no target timeline |
-//! | target the primary's timeline | [`LOOKS`] monitors in a row saw no stream, it may target an abandoned timeline, it does not target the primary's yet, it has that history file, and it has replayed all its WAL |
-//! | leave its archive | one fetch has taken [`STANDSTILL`] or longer, and hangs |
+//! The list of repairs that earlier releases tried for a standby. [`crate::policy::remedy`] now decides in one step.
 
 use std::time::Duration;
 
-use super::standing::Trouble;
 use crate::policy::lifecycle::monitor::STANDSTILL;
-use crate::policy::lifecycle::overrides::{Archive, Override};
-use crate::types::{Timeline, start_option};
-
-/// How many monitors in a row must find a standby not streaming before it is restarted. A primary that recovers in
-/// place is back by then.
-pub const LOOKS: u32 = 6;
+use crate::policy::lifecycle::overrides::Archive;
+use crate::policy::rejoin::standing::Trouble;
+use crate::policy::remedy::LOOKS;
 
 /// One way to get a standby to stream again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,13 +44,6 @@ pub fn steps(trouble: Option<&Trouble>) -> Vec<Step<'_>> {
     }
 }
 
-/// Whether a restart drops these overrides, given the `primary`'s timeline. `waited` is the age of a server that needs
-/// its archive.
-#[must_use]
-pub fn drops_overrides(overrides: Override, primary: Timeline, waited: Option<Duration>, start_opts: &str) -> bool {
-    overrides.is_over(primary, waited) && start_option(start_opts, "recovery_target_timeline").is_none()
-}
-
 /// Whether a standby has been without a stream for long enough to look for an abandoned timeline.
 #[must_use]
 pub fn has_waited_enough(looks_without_stream: u32) -> bool {
@@ -106,7 +79,7 @@ pub fn leaves_archive<E>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Lsn;
+    use crate::types::{Lsn, Timeline};
 
     #[test]
     fn the_order_of_repairs() {
@@ -118,20 +91,6 @@ mod tests {
             (Some(&wrote), vec![Step::CatchUp(&wrote), Step::Rejoin(&wrote)]),
         ] {
             assert_eq!(steps(trouble), expected);
-        }
-    }
-
-    #[test]
-    fn obsolete_overrides_are_dropped_unless_a_timeline_is_configured() {
-        for (primary, start_opts, expected) in
-            [(2, "", true), (1, "", false), (2, "-c recovery_target_timeline=1", false)]
-        {
-            let overrides = Override::OnTimeline(Timeline(1));
-            assert_eq!(
-                drops_overrides(overrides, Timeline(primary), None, start_opts),
-                expected,
-                "{primary} {start_opts}"
-            );
         }
     }
 

@@ -1,0 +1,105 @@
+//! A standby that does not follow: [`facts`] gathers what is known, [`decide`] picks the remedy, and [`restart`] is the
+//! only place where the agent restarts a standby of its own accord.
+
+mod facts;
+mod restart;
+
+use std::time::Duration;
+
+use self::facts::Found;
+use super::election::candidacy;
+use super::rejoin::repair;
+use super::server::stopping;
+use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
+use crate::instance::{Following, Session, position, reconnection};
+use crate::policy::condition::Condition;
+use crate::policy::lifecycle::promote::has_replayed;
+use crate::policy::rejoin::plan::Plan;
+use crate::policy::rejoin::shown::condition_of;
+use crate::policy::remedy::{Comparison, Remedy, decide};
+use crate::policy::standby_health::Stall;
+use crate::types::{Failure, NodeName, Timeline};
+
+/// The time for asking the server or the cluster one round of questions.
+const INQUIRY: Duration = Duration::from_secs(5);
+
+/// For a standby that accepts connections, and has stalled or `is_cut_off` from its primary. Like the functions below,
+/// it returns the standby's new condition, or `None` if the standby is left as it is.
+pub(crate) fn for_open_server(
+    cx: &Context,
+    session: &Session,
+    following: &Following,
+    stall: Option<Stall>,
+    is_cut_off: bool,
+) -> Result<Option<Condition>, Failure> {
+    let found = facts::of_open_server(cx, session, following, stall, is_cut_off)?;
+    let upstream = found.primary.clone().filter(|_| found.facts.comparison != Comparison::NotMade);
+    let condition = apply(cx, found, Some(session), None)?;
+    if let (None, Some(primary)) = (&condition, upstream) {
+        if reconnection::end_hanging_login(cx.instance(), session, cx.deadline().at_most(INQUIRY)) {
+            log::warn!("the WAL receiver has not logged in to {primary} within a minute; starting another");
+        }
+    }
+    Ok(condition)
+}
+
+/// For a standby that is in recovery and accepts no connections yet.
+pub(crate) fn for_closed_server(cx: &Context) -> Result<Option<Condition>, Failure> {
+    apply(cx, facts::of_closed_server(cx), None, None)
+}
+
+/// For such a standby after a rewind or clone. It may wait for WAL that the primary has removed, or never had.
+pub(crate) fn for_rejoined_server(cx: &Context, done: &Plan) -> Result<Option<Condition>, Failure> {
+    let is_cut_off = candidacy::note_stream(cx, false);
+    if is_cut_off && cx.comparison().futility(done).or_warn(None).is_some() {
+        stopping::stop_for_restart(cx)?;
+        return Ok(Some(condition_of(done)));
+    }
+    let found = facts::of_rejoined_server(cx, is_cut_off)?;
+    let has_primary = found.primary.is_some();
+    let condition = apply(cx, found, None, Some(done))?;
+    if condition.is_some() || has_primary || !is_cut_off {
+        return Ok(condition);
+    }
+    let vote = position::vote_by_files(cx.instance(), cx.deadline().at_most(INQUIRY));
+    Ok(candidacy::stand_if(cx, &|| has_replayed(&vote)).map(Condition::not_to_be_promoted))
+}
+
+/// For every standby after a failover, before the virtual address starts.
+pub(crate) fn after_failover(cx: &Context, primary: &NodeName, timeline: Timeline) -> Result<(), Failure> {
+    let Some((found, session)) = facts::after_failover(cx, primary, timeline)? else { return Ok(()) };
+    apply(cx, found, Some(&session), None).map(drop)
+}
+
+/// `done` is the rewind or clone from which the server is recovering.
+fn apply(
+    cx: &Context,
+    found: Found,
+    session: Option<&Session>,
+    done: Option<&Plan>,
+) -> Result<Option<Condition>, Failure> {
+    let remedy = decide(&found.facts);
+    log::debug!("verdict on a standby that does not follow: {remedy:?}, from {:?}", found.facts);
+    match remedy {
+        Remedy::Nothing => Ok(None),
+        Remedy::AwaitDisk => {
+            log::warn!("cannot restart this standby: it waits for a disk, which no restart cures");
+            Ok(None)
+        }
+        Remedy::Restart(cause) => restart::run(cx, cause, found, session),
+        Remedy::CatchUp | Remedy::Rejoin => {
+            let Some((trouble, primary)) = &found.trouble else { return Ok(None) };
+            let deadline = cx.deadline().at_most(INQUIRY);
+            let catching_up = match (remedy, session, found.replayed) {
+                (Remedy::CatchUp, Some(session), _) => repair::track_catch_up(cx, trouble, session, deadline),
+                (Remedy::CatchUp, None, Some(replayed)) => repair::track_recovery(cx, trouble, replayed, deadline),
+                _ => None,
+            };
+            if catching_up.is_some() || !cx.primaries().is_promoted(&primary.primary)? {
+                return Ok(catching_up);
+            }
+            repair::repair_or_refuse(cx, trouble, primary, done).map(Some)
+        }
+    }
+}
