@@ -50,11 +50,16 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     }
     let cx = Context::new(with_clone_after_upgrade(request, action));
     let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
-    let outcome = pgbouncer::around(&cx, action, || act(action, &cx));
+    let act_and_publish = || {
+        let outcome = pgbouncer::around(&cx, action, || act(action, &cx));
+        if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
+            publish_mandate(&cx);
+        }
+        outcome
+    };
+    let is_recurring = action == Action::Monitor && !cx.request.meta.probe;
+    let outcome = if is_recurring { cx.notes.without_repeated_warnings(act_and_publish) } else { act_and_publish() };
     timing.end(|| format!("{outcome:?}"));
-    if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
-        publish_mandate(&cx);
-    }
     outcome
 }
 
@@ -71,7 +76,7 @@ fn publish_mandate(Context { notes, request, .. }: &Context) {
     if let Some(Err(error)) =
         notes.load().origin.promoted_server.map(|server| mandate::publish(&request.resource, server))
     {
-        notes.warn_once(&format!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary"));
+        log::warn!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary");
     }
 }
 

@@ -53,7 +53,6 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         unmonitored::record_down_in_maintenance(cx);
     } else if !probe && code != ExitCode::NotRunning {
         unmonitored::note_monitored(cx);
-        cx.notes.log_ended_warnings();
     }
     Ok(code)
 }
@@ -116,10 +115,10 @@ fn warn_of_renamed(cx: &Context) {
     let data = cx.instance().data_directory();
     if !data.exists() {
         let data = data.display();
-        cx.notes.warn_once(&format!(
+        log::warn!(
             "{data} no longer exists, but its server is still running; rename the directory back before the \
              server is stopped"
-        ));
+        );
     }
 }
 

@@ -10,8 +10,8 @@ use nix::libc;
 use nix::unistd::getpgrp;
 use syslog::{Facility, Severity};
 
-use super::debug;
 use super::redact::redacted;
+use super::{debug, repeats};
 
 /// The most characters in a line. The facts of a verdict need more, and rsyslog takes 8 kB by default.
 const LONGEST: usize = 2000;
@@ -111,6 +111,9 @@ impl Log for Journal {
                 Level::Debug | Level::Trace => for_debugging(record),
                 Level::Error | Level::Warn | Level::Info => one_line(&record.args().to_string(), LONGEST),
             };
+            if record.level() <= Level::Warn && repeats::is_repeated(&line) {
+                return log::debug!("still: {line}");
+            }
             if let Some(first) = &self.members {
                 line = format!("{{{first},{}}}", members(&[("level", record.level().as_str()), ("message", &line)]));
             }

@@ -18,6 +18,7 @@ mod ownership;
 mod program;
 mod redact;
 mod remarks;
+pub(crate) mod repeats;
 pub(crate) mod selinux;
 pub(crate) mod server_log;
 mod signals;

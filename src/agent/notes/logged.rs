@@ -1,14 +1,13 @@
 //! What was logged already. Without these notes a message is repeated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::sys::repeats::gist;
+
 /// A warning has ended if it has not applied for this long. Some causes are looked at only once a minute.
 const ENDED_AFTER_MS: u64 = 120_000;
-
-/// So that the notes are not written in every monitor.
-const RENEWED_AFTER_MS: u64 = 20_000;
 
 /// A warning whose text changes each time must not fill the notes.
 const MOST_LASTING: usize = 16;
@@ -17,8 +16,9 @@ const MOST_LASTING: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Logged {
-    /// The warnings of `Notebook::warn_once`, and when each last applied, in milliseconds since the boot.
-    pub lasting: BTreeMap<String, u64>,
+    /// The recent warnings of monitors, by their gist.
+    #[serde(rename = "recent_warnings")]
+    pub recent: BTreeMap<String, Warning>,
     /// The only one that releases up to 0.4.0 remembered.
     #[serde(rename = "refused")]
     pub warning: Option<String>,
@@ -40,25 +40,43 @@ pub(crate) struct Logged {
     pub settings_refused: Option<String>,
 }
 
+/// A warning of one or more monitors.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Warning {
+    pub text: String,
+    /// In how many monitors it has applied.
+    pub monitors: u64,
+    /// When it last did, in milliseconds since the boot.
+    last_ms: u64,
+    in_last_monitor: bool,
+}
+
 impl Logged {
-    /// Notes that this warning applies now. Returns whether it is new.
-    pub(super) fn applies(&mut self, warning: &str, now_ms: u64) -> bool {
-        let before = self.lasting.get(warning).copied();
-        if before.is_none_or(|last| now_ms.abs_diff(last) >= RENEWED_AFTER_MS) {
-            self.lasting.insert(warning.to_owned(), now_ms);
-        }
-        if self.lasting.len() > MOST_LASTING {
-            let oldest = self.lasting.values().min().copied();
-            self.lasting.retain(|_, last| Some(*last) != oldest);
-        }
-        before.is_none() && self.warning.take_if(|last| last == warning).is_none()
+    /// The gists of the warnings that the next monitor need not log. One that has come once and gone may report an
+    /// event, such as a disqualification, so its return is logged too.
+    pub(super) fn known_warnings(&self) -> BTreeSet<String> {
+        let lasting = self.recent.iter().filter(|(_, warning)| warning.in_last_monitor || warning.monitors > 1);
+        lasting.map(|(gist, _)| gist.clone()).chain(self.warning.as_deref().map(gist)).collect()
     }
 
-    /// Forgets the warnings that have ended, and returns them.
-    pub(super) fn take_ended(&mut self, now_ms: u64) -> Vec<String> {
-        let has_ended = |last: &u64| now_ms.abs_diff(*last) >= ENDED_AFTER_MS;
-        let ended = self.lasting.iter().filter(|(_, last)| has_ended(last)).map(|(text, _)| text.clone()).collect();
-        self.lasting.retain(|_, last| !has_ended(last));
+    /// Takes in the warnings of a monitor, by their gist. Returns those that had lasted and have now ended.
+    pub(super) fn take_in(&mut self, seen: BTreeMap<String, String>, now_ms: u64) -> Vec<Warning> {
+        self.warning = None;
+        self.recent.values_mut().for_each(|warning| warning.in_last_monitor = false);
+        for (gist, text) in seen {
+            let monitors = self.recent.get(&gist).map_or(0, |before| before.monitors) + 1;
+            self.recent.insert(gist, Warning { text, monitors, last_ms: now_ms, in_last_monitor: true });
+        }
+        while self.recent.len() > MOST_LASTING {
+            let least = self.recent.iter().min_by_key(|(_, warning)| (warning.monitors > 1, warning.last_ms));
+            let Some(gist) = least.map(|(gist, _)| gist.clone()) else { break };
+            self.recent.remove(&gist);
+        }
+        let has_ended = |warning: &Warning| now_ms.abs_diff(warning.last_ms) >= ENDED_AFTER_MS;
+        let ended =
+            self.recent.values().filter(|warning| has_ended(warning) && warning.monitors > 1).cloned().collect();
+        self.recent.retain(|_, warning| !has_ended(warning));
         ended
     }
 }
@@ -67,28 +85,50 @@ impl Logged {
 mod tests {
     use super::*;
 
+    /// What a monitor with these warnings logs.
+    fn monitor(logged: &mut Logged, now_ms: u64, warnings: &[&str]) -> Vec<String> {
+        let known = logged.known_warnings();
+        let new = warnings.iter().filter(|text| !known.contains(**text)).map(ToString::to_string);
+        let ended = logged.take_in(warnings.iter().map(|text| (text.to_string(), text.to_string())).collect(), now_ms);
+        new.chain(ended.iter().map(|warning| format!("{} after {}", warning.text, warning.monitors))).collect()
+    }
+
     #[test]
-    fn warnings_that_take_turns_are_new_once_each_and_end_by_themselves() {
+    fn lasting_warnings_are_logged_when_they_begin_and_end() {
         let mut logged = Logged::default();
-        for now in (0..600_000).step_by(2_000) {
-            assert_eq!([logged.applies("a", now), logged.applies("b", now)], [now == 0; 2]);
-            assert!(logged.take_ended(now).is_empty());
-        }
-        assert!(!logged.applies("a", 690_000));
-        assert_eq!(logged.take_ended(720_000), ["b"]);
-        assert_eq!([logged.applies("a", 722_000), logged.applies("b", 722_000)], [false, true]);
+        assert_eq!(monitor(&mut logged, 0, &["a", "b"]), ["a", "b"]);
+        assert!((1..300).all(|turn| monitor(&mut logged, turn * 2_000, &["a", "b"]).is_empty()));
+        assert!(monitor(&mut logged, 690_000, &["a"]).is_empty());
+        assert_eq!(monitor(&mut logged, 720_000, &[]), ["b after 300"]);
+        assert_eq!(monitor(&mut logged, 722_000, &["a", "b"]), ["b"]);
+    }
+
+    #[test]
+    fn a_warning_that_comes_and_goes_is_logged_twice_and_a_single_one_has_no_end() {
+        let mut logged = Logged::default();
+        let every_minute = |turn: u64| if turn % 30 == 0 { &["a"][..] } else { &[] };
+        let lines: Vec<_> = (0..300).flat_map(|turn| monitor(&mut logged, turn * 2_000, every_minute(turn))).collect();
+        assert_eq!(lines, ["a", "a"]);
+        assert_eq!(monitor(&mut logged, 700_000, &["b"]), ["b", "a after 10"]);
+        assert!(monitor(&mut logged, 900_000, &[]).is_empty());
+        assert_eq!(logged, Logged::default());
     }
 
     #[test]
     fn the_warning_of_an_earlier_release_is_not_repeated() {
         let mut logged: Logged = serde_json::from_str(r#"{"refused": "a"}"#).unwrap();
-        assert_eq!([logged.applies("b", 1), logged.applies("a", 2), logged.applies("a", 3)], [true, false, false]);
+        assert_eq!(monitor(&mut logged, 1, &["a", "b"]), ["b"]);
+        assert!(monitor(&mut logged, 2, &["a"]).is_empty());
     }
 
     #[test]
-    fn changing_texts_do_not_fill_the_notes() {
+    fn changing_texts_neither_fill_the_notes_nor_displace_a_lasting_warning() {
         let mut logged = Logged::default();
-        assert!((0..100).all(|number| logged.applies(&number.to_string(), number)));
-        assert_eq!(logged.lasting.len(), MOST_LASTING);
+        monitor(&mut logged, 0, &["a"]);
+        for turn in 1..100 {
+            let text = format!("text{turn}");
+            assert_eq!(monitor(&mut logged, turn, &["a", &text]), [text]);
+        }
+        assert_eq!(logged.recent.len(), MOST_LASTING);
     }
 }

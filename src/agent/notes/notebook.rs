@@ -19,7 +19,7 @@ use serde::Deserialize;
 
 use super::safety::Postmaster;
 use super::{Notes, Version, time_since};
-use crate::sys::{Memo, ms_since_boot, replace_atomically, write_new};
+use crate::sys::{Memo, ms_since_boot, repeats, replace_atomically, write_new};
 
 /// What must keep its name and form in every format. Without it a primary that was downgraded could not prove that the agent
 /// promoted it, and might stop disqualifying the standbys that fall behind.
@@ -102,22 +102,17 @@ impl Notebook {
         is_due
     }
 
-    /// Logs a warning when it begins to apply. Call it for as long as it does.
-    pub(crate) fn warn_once(&self, why: &str) {
+    /// Runs a monitor, whose warnings are logged when they begin to apply and when they end.
+    pub(crate) fn without_repeated_warnings<T>(&self, monitor: impl FnOnce() -> T) -> T {
+        repeats::omit_warnings(self.load().logged.known_warnings());
+        let outcome = monitor();
+        let seen = repeats::take_warnings();
         self.change(|notes| {
-            if notes.logged.applies(why, ms_since_boot()) {
-                log::warn!("{why}");
+            for ended in notes.logged.take_in(seen, ms_since_boot()) {
+                log::info!("this warning has ended, after {} monitors: {}", ended.monitors, ended.text);
             }
         });
-    }
-
-    /// Logs which of those warnings have ended.
-    pub(crate) fn log_ended_warnings(&self) {
-        self.change(|notes| {
-            for warning in notes.logged.take_ended(ms_since_boot()) {
-                log::info!("this warning has not applied for two minutes: {warning}");
-            }
-        });
+        outcome
     }
 
     fn write(&self, notes: &Notes) -> io::Result<()> {

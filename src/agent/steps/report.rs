@@ -252,7 +252,7 @@ pub(crate) fn list_kept(cx: &Context) {
     }
     match publish_kept(cx) {
         Ok(()) => cx.notes.change(|notes| (notes.report.kept_listed, notes.report.kept_in_doubt) = (found, false)),
-        Err(failure) => cx.notes.warn_once(&format!("cannot tell the cluster what is kept aside: {failure}")),
+        Err(failure) => log::warn!("cannot tell the cluster what is kept aside: {failure}"),
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
             judge(&readings, &published, now().into())
         }
         Err(why) => {
-            cx.notes.warn_once(&format!("the free space of the server's volumes is unknown: {why}"));
+            log::warn!("the free space of the server's volumes is unknown: {why}");
             published.clone()
         }
     };

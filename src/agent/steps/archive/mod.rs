@@ -37,7 +37,7 @@ fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>)
         result = work(&mut round);
     }
     if let Err(failure) = result {
-        cx.notes.warn_once(&format!("cannot look after the WAL that is not archived yet: {failure}"));
+        log::warn!("cannot look after the WAL that is not archived yet: {failure}");
     }
     cx.notes.change(|notes| {
         if round.notes.readings != before.readings {

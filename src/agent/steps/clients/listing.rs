@@ -41,7 +41,7 @@ pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
     // Also after an error, or each monitor would wait for the slow tool again.
     cx.notes.change(|notes| notes.clients = noted);
     if let Err(error) = result {
-        cx.notes.warn_once(&format!("{error}; a failover may not wake the newest clients"));
+        log::warn!("{error}; a failover may not wake the newest clients");
     }
 }
 
@@ -80,7 +80,7 @@ fn give_to_standbys(
     {
         established.retain(|(_, client)| lasting.contains(client));
     }
-    let list = list_of(cx, established, &noted.addresses);
+    let list = list_of(established, &noted.addresses);
     let digest = Some(stable_hash(&list.to_string()));
     // While no address has arrived, the other nodes may still need the list of the primary before.
     if digest != noted.digest && !list.0.is_empty() {
@@ -106,7 +106,7 @@ fn give_to_primary(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) ->
     if noted.addresses.is_empty() || noted.addresses.iter().copied().any(address::is_local) {
         return Ok(());
     }
-    let list = list_of(cx, established(cx, deadline), &noted.addresses);
+    let list = list_of(established(cx, deadline), &noted.addresses);
     if !list.0.is_empty() {
         let promoted = members::promoted(cx.cluster(), deadline)?;
         if promoted.is_empty() {
@@ -125,11 +125,11 @@ fn established(cx: &Context, deadline: Deadline) -> Vec<(SocketAddr, SocketAddr)
     all.into_iter().filter(|it| !it.local.ip().is_loopback()).map(|it| (it.local, it.remote)).collect()
 }
 
-fn list_of(cx: &Context, mut established: Vec<(SocketAddr, SocketAddr)>, addresses: &[IpAddr]) -> Connections {
+fn list_of(mut established: Vec<(SocketAddr, SocketAddr)>, addresses: &[IpAddr]) -> Connections {
     established.retain(|(server, client)| addresses.contains(&server.ip()) && !addresses.contains(&client.ip()));
     let (list, left_out) = Connections::within_limits(established);
     if left_out > 0 {
-        cx.notes.warn_once("there are more connections than a failover can wake; see pgbaton-applications(7)");
+        log::warn!("there are more connections than a failover can wake; see pgbaton-applications(7)");
     }
     list
 }

@@ -163,7 +163,7 @@ pub(crate) fn stand_if(cx: &Context, is_ready: &dyn Fn() -> bool) -> Option<Stri
         cx.notes.change(|notes| notes.election.candidate = false);
     }
     let Standing::Refused(why) = standing else { return None };
-    cx.notes.warn_once(&why);
+    log::warn!("{why}");
     Some(why)
 }
 

@@ -92,9 +92,7 @@ fn note_timeline_by_hand(cx: &Context, session: &Session, timeline: Timeline, re
         return;
     }
     if let Err(error) = promise::note_timeline_by_hand(cx.instance(), made, deadline) {
-        cx.notes.warn_once(&format!(
-            "cannot note beside the data directory that timeline {timeline} was created manually: {error}"
-        ));
+        log::warn!("cannot note beside the data directory that timeline {timeline} was created manually: {error}");
     }
 }
 
@@ -104,9 +102,7 @@ fn note_wrote_on(cx: &Context, from: Option<Position>, deadline: Deadline) {
         return;
     }
     if let Err(error) = promise::note_wrote_on(cx.instance(), from, deadline) {
-        cx.notes.warn_once(&format!(
-            "cannot note beside the data directory where this instance began to write on its own: {error}"
-        ));
+        log::warn!("cannot note beside the data directory where this instance began to write on its own: {error}");
     }
 }
 
@@ -122,7 +118,7 @@ pub(crate) fn settle_and_warn(cx: &Context, session: &Session) -> Option<Conditi
             return Some(Condition::new(Role::Primary, Activity::Primary, Some(why)));
         }
     };
-    cx.notes.warn_once(&why);
+    log::warn!("{why}");
     Some(Condition::new(Role::Primary, Activity::PromotedByHand, Some(why)))
 }
 

@@ -30,7 +30,7 @@ pub(crate) fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Du
                 .change(|notes| (notes.published.timeline, notes.history.promoted_at_ms) = (Some(timeline.0), None));
             checks::check_order(cx).iter().for_each(|text| log::warn!("{text}"));
         }
-        Err(failure) => cx.notes.warn_once(&format!("the record of timeline {timeline} was not written: {failure}")),
+        Err(failure) => log::warn!("the record of timeline {timeline} was not written: {failure}"),
     }
 }
 

@@ -145,7 +145,7 @@ fn prepare_stopped(cx: &Context, old: Option<&Plan>) -> Result<Preparation, Fail
     log::debug!("verdict on following the primary: {verdict:?}, from this instance's files and {old:?}");
     let overrides = match verdict {
         Compared::Trouble(trouble, primary) => {
-            return repair(cx, &trouble, &primary, old).or_else(|refusal| await_reinit(cx, old, refusal));
+            return repair(cx, &trouble, &primary, old).or_else(|refusal| await_reinit(old, refusal));
         }
         Compared::NoPrimary if old.is_some_and(|old| old.done_before().is_some()) => None,
         Compared::NoPrimary => overrides::prepare_start_without_primary(cx, false),
@@ -171,11 +171,11 @@ fn repair(cx: &Context, trouble: &Trouble, primary: &Record, old: Option<&Plan>)
 
 /// Pacemaker restarts a standby that was promoted by hand, whose first checkpoint removes the WAL for a rewind. Further
 /// starts would not bring that back, so the monitors report it instead.
-fn await_reinit(cx: &Context, old: Option<&Plan>, refusal: Failure) -> Result<Preparation, Failure> {
+fn await_reinit(old: Option<&Plan>, refusal: Failure) -> Result<Preparation, Failure> {
     let Some(Hopeless::LacksOwnWal { .. }) = old.and_then(|old| old.failures.hopeless.as_ref()) else {
         return Err(refusal);
     };
-    cx.notes.warn_once(&refusal.to_string());
+    log::warn!("{refusal}");
     Ok(Preparation::UnderWay)
 }
 

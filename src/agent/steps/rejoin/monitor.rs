@@ -65,7 +65,7 @@ fn monitor_interrupted(cx: &Context, old: &Plan) -> Result<ExitCode, Failure> {
 
 /// Notes a refusal in the marker. It is retried later, with a delay that grows with every refusal.
 fn note_refusal(cx: &Context, plan: &Plan, why: &str) -> Result<ExitCode, Failure> {
-    cx.notes.warn_once(why);
+    log::warn!("{why}");
     let refused = plan.clone().refused(why);
     marker::write(cx, &refused)?;
     Ok(report_progress(cx, &refused))
@@ -180,7 +180,7 @@ fn clone_or_keep_waiting(cx: &Context, plan: &Plan) -> Result<ExitCode, Failure>
         (Prospect::Nobody, _) if cx.standby_site().is_some() => Ok(report_progress(cx, plan)),
         (Prospect::Nobody, _) => {
             let why = nobody_in_words(cx);
-            cx.notes.warn_once(&why);
+            log::warn!("{why}");
             Ok(report::publish(cx, &Condition::degraded_standby(Activity::EmptyWithoutCandidate, why)))
         }
         (Prospect::Filled, _) => Ok(report_filled(cx)),
@@ -194,7 +194,7 @@ fn is_to_link(cx: &Context) -> bool {
 /// Reports that somebody has put an instance where the clone was to go.
 fn report_filled(cx: &Context) -> ExitCode {
     let why = filled_in_words(cx);
-    cx.notes.warn_once(&why);
+    log::warn!("{why}");
     report::publish(cx, &Condition::degraded_standby(Activity::Filled, why))
 }
 

@@ -33,7 +33,7 @@ pub(crate) fn repair_or_refuse(
     };
     match planned {
         Err(refused) => {
-            cx.notes.warn_once(&refused.to_string());
+            log::warn!("{refused}");
             Ok(Condition::degraded_standby(activity_in(trouble), refused.to_string()))
         }
         Ok(plan) => {

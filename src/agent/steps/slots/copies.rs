@@ -25,7 +25,7 @@ pub(crate) fn publish(cx: &Context, session: &Session) {
     }
     match scores::publish_slot_copies(cx.cluster(), count, deadline) {
         Ok(()) => cx.notes.change(|notes| notes.slots.published_copies = Some(count)),
-        Err(error) => cx.notes.warn_once(&format!("cannot publish that this standby has the failover slots: {error}")),
+        Err(error) => log::warn!("cannot publish that this standby has the failover slots: {error}"),
     }
 }
 

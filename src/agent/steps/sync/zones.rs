@@ -27,7 +27,7 @@ pub(super) fn refresh_with_time(cx: &Context) -> Option<(Zones, u64)> {
         before => match zones::read(attribute, cx.deadline().at_most(ONE_LOOK)) {
             Ok(zones) => Some((zones, now)),
             Err(error) => {
-                cx.notes.warn_once(&format!("cannot read the nodes' zones: {error}"));
+                log::warn!("cannot read the nodes' zones: {error}");
                 before.or_else(|| Some((Zones::new(attribute, []), 0)))
             }
         },
