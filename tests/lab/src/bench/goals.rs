@@ -1,14 +1,17 @@
 //! What this agent wants to reach, and whether it does.
 
+use clap::ValueEnum;
 use serde::Serialize;
 
 use super::Measure::{
     self, ColdStart, Command, DistantNodeLoss, DistantSwitchover, NodeLoss, PgbenchLarge, PgbenchSmall, Pgbouncer,
     SevenNodes, Switchover, WithoutAddress,
 };
+use super::bad_days::{Day, Rounds};
 use super::contender::Contender::{self, Floor, Paf, Patroni, Pgbaton, Shell, Synchronous};
 use super::cost::Costs;
 use super::drivers::{DEFAULTS, ROUTES};
+use super::series::Series;
 use super::table::Table;
 use super::upgrade::OUTAGE_RATIO;
 
@@ -95,7 +98,17 @@ pub(super) fn judge_others(table: &Table) -> Vec<Goal> {
         all("CPU of a minute's monitors", [(ratio(minute(Pgbaton), minute(Paf)), 0.2, "of PAF")]),
         all("Cold start, after all nodes are online", [(ratio(cold(Pgbaton), cold(Paf)), 0.6, "of PAF")]),
     ];
-    goals.into_iter().filter(|goal| goal.met.is_some()).collect()
+    let bad_days = Day::value_variants().iter().filter(|day| **day != Day::Idle).map(|day| on_bad_day(table, *day));
+    goals.into_iter().chain(bad_days).filter(|goal| goal.value.is_some()).collect()
+}
+
+/// Replay that was outstanding is left out against the idle cluster, which has none. Patroni has it too.
+fn on_bad_day(table: &Table, day: Day) -> Goal {
+    let rounds = |contender| table.agents.get(&contender)?.bad_days.get(&day);
+    let idle = if day.loses_node() { table.parts(Pgbaton, NodeLoss) } else { table.outages(Pgbaton, Switchover) };
+    let of_idle = ratio(rounds(Pgbaton).and_then(Rounds::without_replay), idle.and_then(Series::median));
+    let outage = |contender| rounds(contender)?.outage.median();
+    all(day.title(), [(of_idle, 2.0, "of the idle one"), (ratio(outage(Pgbaton), outage(Patroni)), 1.0, "of Patroni")])
 }
 
 /// Of the role that compares worse.

@@ -1,5 +1,6 @@
 //! `lab bench`: this agent beside the other contenders, in the same lab, under the same client.
 
+mod bad_days;
 mod chart;
 mod client;
 pub(crate) mod contender;
@@ -36,6 +37,7 @@ use crate::cluster::build;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::paths;
+use bad_days::Day;
 use contender::Contender;
 use series::Ratio;
 use stage::{Setup, Stage};
@@ -61,6 +63,9 @@ pub(crate) struct BenchArgs {
     /// Which measures, parted by commas
     #[arg(long, value_delimiter = ',', value_enum)]
     only: Vec<Measure>,
+    /// Which of the bad days, parted by commas
+    #[arg(long, value_delimiter = ',', value_enum)]
+    days: Vec<Day>,
     /// The agent's package, which every node installs
     #[arg(long, value_name = "DEB")]
     install: Option<PathBuf>,
@@ -100,6 +105,7 @@ pub(crate) enum Measure {
     WithoutAddress,
     NodeLossUnderSbd,
     SevenNodes,
+    BadDays,
     SiteSwap,
     Upgrade,
 }
@@ -149,6 +155,7 @@ impl Measure {
             Self::DirtyBuffers => "dirty buffers",
             Self::Throughput => "throughput",
             Self::MonitorAtRest => "monitor at rest",
+            Self::BadDays => "bad days",
             Self::SiteSwap => "site swap",
             Self::Upgrade => "major upgrade",
             Self::PgbenchSmall => "switchover under pgbench",
@@ -163,6 +170,7 @@ impl Measure {
             Self::WithoutAddress => Setup::WithoutAddress,
             Self::NodeLossUnderSbd => Setup::Sbd,
             Self::SevenNodes => Setup::SevenNodes,
+            Self::BadDays => Setup::BadDays,
             _ => Setup::Usual,
         }
     }
@@ -175,7 +183,9 @@ impl Measure {
             Contender::Floor => {
                 matches!(self, Self::Switchover | Self::NodeLoss | Self::SevenNodes) || self.setup() == Setup::Distant
             }
-            Contender::Patroni | Contender::PatroniFast => matches!(self, Self::Switchover | Self::NodeLoss),
+            Contender::Patroni | Contender::PatroniFast => {
+                matches!(self, Self::Switchover | Self::NodeLoss | Self::BadDays)
+            }
         }
     }
 
@@ -239,6 +249,9 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
             } else if matches!(measure, Measure::Drivers | Measure::Routes) {
                 stage.change_to(contender, install.as_deref())?;
                 drivers::measure(&mut stage, measure, (rounds, Measure::NodeLoss.rounds(contender, args)), &mut table)?;
+            } else if measure == Measure::BadDays {
+                stage.change_to(contender, install.as_deref())?;
+                measure_bad_days(&mut stage, &or_all(&args.days, Day::value_variants()), rounds, &mut table)?;
             } else if measure == Measure::SiteSwap {
                 let round = |_: &mut Stage| sites::swap(&contender.wish(install.as_deref()), rounds);
                 let ratio = twice(&mut stage, measure, "", table.findings(contender), round);
@@ -335,6 +348,23 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
         println!("    {}{name}: {outcome}", measure.title());
         findings.add(measure, outcome);
     }
+}
+
+fn measure_bad_days(stage: &mut Stage, days: &[Day], rounds: usize, table: &mut Table) -> Result<()> {
+    for day in days {
+        for round in 0..rounds {
+            let (name, findings) =
+                (format!(": {} {}/{rounds}", day.title(), round + 1), table.findings(stage.contender));
+            let play = |stage: &mut Stage| bad_days::round(stage, *day, fraction(round, rounds));
+            if let Some((outcome, replay_ms)) = twice(stage, Measure::BadDays, &name, findings, play) {
+                println!("    {replay_ms:.0} ms of replay in {outcome}");
+                findings.bad_days.entry(*day).or_default().add(&outcome, replay_ms);
+                *findings.missing_rows.entry(Measure::BadDays).or_default() += outcome.missing.unwrap_or(0);
+            }
+            table.save()?;
+        }
+    }
+    Ok(())
 }
 
 fn against_baseline(lab: &Lab, measure: Measure, rounds: usize, earlier: Option<&Path>) -> Result<Vec<Ratio>> {

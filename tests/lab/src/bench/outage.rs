@@ -28,12 +28,12 @@ enum Mover {
 
 pub(super) fn switchover(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.rested_lab()?;
-    move_primary(&lab, stage.contender, Mover::CrmResource, stage.client(&lab)?)
+    move_primary(&lab, stage.contender, &best_standby(&lab)?, Mover::CrmResource, stage.client(&lab)?)
 }
 
 pub(super) fn switchover_by_command(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.rested_lab()?;
-    move_primary(&lab, stage.contender, Mover::Pgbaton, stage.client(&lab)?)
+    move_primary(&lab, stage.contender, &best_standby(&lab)?, Mover::Pgbaton, stage.client(&lab)?)
 }
 
 /// The parameter `pgbouncer` is set for this round alone, since it adds to the work of the agent.
@@ -41,7 +41,13 @@ pub(super) fn switchover_behind_pgbouncer(stage: &mut Stage) -> Result<Outcome> 
     let lab = stage.lab()?;
     let [pgbouncer] = lab.pgbouncers(&lab.a_standby()?, [""])?;
     stage.rest();
-    let outcome = move_primary(&lab, stage.contender, Mover::Pgbaton, Client::writing_through(pgbouncer.address())?)?;
+    let outcome = move_primary(
+        &lab,
+        stage.contender,
+        &best_standby(&lab)?,
+        Mover::Pgbaton,
+        Client::writing_through(pgbouncer.address())?,
+    )?;
     lab.write_parameters(&[("pgbouncer", "")]).map(|()| outcome)
 }
 
@@ -49,16 +55,18 @@ pub(super) fn switchover_under_pgbench(stage: &mut Stage, scale: u32) -> Result<
     let lab = stage.filled_lab(scale)?;
     let load = lab.pgbench_at(&lab.a_standby()?, None)?;
     thread::sleep(LOAD_TIME);
-    let outcome = move_primary(&lab, stage.contender, Mover::CrmResource, stage.client(&lab)?)?;
+    let outcome = move_primary(&lab, stage.contender, &best_standby(&lab)?, Mover::CrmResource, stage.client(&lab)?)?;
     load.stop().map(|()| outcome)
 }
 
-fn move_primary(lab: &Lab, contender: Contender, mover: Mover, client: Client) -> Result<Outcome> {
-    let target = best_standby(lab)?;
+pub(super) fn switchover_to(stage: &Stage, lab: &Lab, target: &str) -> Result<Outcome> {
+    move_primary(lab, stage.contender, target, Mover::CrmResource, stage.client(lab)?)
+}
 
+fn move_primary(lab: &Lab, contender: Contender, target: &str, mover: Mover, client: Client) -> Result<Outcome> {
     let asked = SystemTime::now();
     match mover {
-        Mover::CrmResource => lab.ask_for_switchover_to(&target)?,
+        Mover::CrmResource => lab.ask_for_switchover_to(target)?,
         Mover::Pgbaton => {
             lab.expect(&lab.nodes()[0], &format!("pgbaton switchover --yes --to {target} >&2"), &[0])?;
         }
@@ -66,11 +74,11 @@ fn move_primary(lab: &Lab, contender: Contender, mover: Mover, client: Client) -
 
     let handover = client.wait_for_handover()?;
     if !handover.node.starts_with(&format!("{target} ")) {
-        return unexpected(refusal(lab, &target, &handover.node));
+        return unexpected(refusal(lab, target, &handover.node));
     }
     // The shell agent's old primary stays down until its lock file is removed.
     let all_follow = !matches!(contender, Contender::Floor | Contender::Shell);
-    let streaming = all_follow.then(|| logs::wait_until_all_stream(lab, &target, &handover)).transpose()?;
+    let streaming = all_follow.then(|| logs::wait_until_all_stream(lab, target, &handover)).transpose()?;
     let longest_gap = client.outage_ms()?;
     let is_held = client.is_behind_pgbouncer();
     if is_held {
@@ -79,7 +87,7 @@ fn move_primary(lab: &Lab, contender: Contender, mover: Mover, client: Client) -
     let missing = missing_rows(lab, contender, client)?;
     if all_follow {
         // Until the new primary's first monitor the old one may have the higher score.
-        wait_until_idle(&target)?;
+        wait_until_idle(target)?;
     }
     lab.clear_moves()?;
 
@@ -90,7 +98,7 @@ fn move_primary(lab: &Lab, contender: Contender, mover: Mover, client: Client) -
     // A pause begins before Pacemaker is asked.
     let profiled = if is_held { handover.gap } else { since(Phase::PreDemote)? };
     let phases = Some(Phases::of(profiled, &actions)?);
-    Ok(Outcome { whole, part: None, streaming, phases, missing })
+    Ok(Outcome { whole, part: None, streaming, phases, span: Some(handover.gap), missing })
 }
 
 /// `phase` says how far within the monitor's interval the crash happens: a fixed one would measure only itself.
@@ -113,27 +121,31 @@ pub(super) fn crash(stage: &mut Stage, phase: f64) -> Result<Outcome> {
 
 pub(super) fn node_loss(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.lab()?;
+    lose_primary(stage, &lab)
+}
+
+pub(super) fn lose_primary(stage: &mut Stage, lab: &Lab) -> Result<Outcome> {
     let primary = lab.primary()?;
     // A node that boots beside the failover would be measured along.
     lab.stays_off_after_fencing(&primary)?;
-    let client = stage.client(&lab)?;
+    let client = stage.client(lab)?;
 
     let off = SystemTime::now();
     lab.power_off(&primary)?;
 
     let end = client.wait_for_handover()?.gap.end;
-    let (whole, missing) = (client.outage_ms()?, missing_rows(&lab, stage.contender, client)?);
+    let (whole, missing) = (client.outage_ms()?, missing_rows(lab, stage.contender, client)?);
     if lab.plan.sbd {
         // Pacemaker only waits, so the power switch has no request to count from.
         return Ok(Outcome { whole, missing, ..Outcome::default() });
     }
     let after_fencing = Span { begin: logs::fencing(&primary, off)?, end };
     let part = Some(after_fencing.ms()?);
-    let phases = Some(Phases::of(after_fencing, &logs::actions(&lab, off)?)?);
+    let phases = Some(Phases::of(after_fencing, &logs::actions(lab, off)?)?);
     if !stage.contender.takes_lost_node_back() {
         stage.spoil();
     }
-    Ok(Outcome { whole, part, streaming: None, phases, missing })
+    Ok(Outcome { whole, part, streaming: None, phases, span: Some(after_fencing), missing })
 }
 
 /// The whole cluster is shut down in order, and all nodes get power at the same moment.

@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::bad_days::{self, MAX_CONNECTIONS};
 use super::client::Client;
 use super::contender::Contender;
 use super::logs;
 use super::series::Outcome;
+use super::stage::Setup;
 use crate::cluster::build::{self, Wish};
 use crate::cluster::instances;
 use crate::error::{Doing, Error, Result, unexpected};
+use crate::harness::lab::SCENARIO_CONF;
 use crate::harness::{Lab, patroni};
 use crate::paths;
 use crate::wait::{self, Seen};
@@ -29,7 +32,7 @@ const CONFIGURE: &str = "echo \"$1\" >$0
 const START: &str = "setsid setpriv --reuid postgres --regid postgres --init-groups --reset-env patroni $0 >>/var/log/patroni.log 2>&1 &";
 
 /// A new cluster at full strength. The handle knows the database's nodes only.
-pub(super) fn build(contender: Contender, wish: &Wish) -> Result<Lab> {
+pub(super) fn build(contender: Contender, wish: &Wish, setup: Setup) -> Result<Lab> {
     let nodes = wish.nodes.iter().cloned().chain([ETCD.to_owned()]).collect();
     let plan = build::up_without_services(&Wish { nodes, ..wish.clone() })?;
     instances::tidy(&plan)?;
@@ -39,7 +42,13 @@ pub(super) fn build(contender: Contender, wish: &Wish) -> Result<Lab> {
 
     for node in lab.nodes() {
         patroni::install_current(&lab, &node)?;
-        let configuration = configuration(&lab, contender, &node, &etcd)?.to_string();
+        let mut configuration = configuration(&lab, contender, &node, &etcd)?;
+        if setup == Setup::BadDays {
+            // Patroni overrides this one on the server's command line.
+            configuration["bootstrap"]["dcs"]["postgresql"]["parameters"]["max_connections"] = json!(MAX_CONNECTIONS);
+            lab.run(&node, &["bash", "-c", "echo \"$1\" >$0", SCENARIO_CONF, &bad_days::settings()])?;
+        }
+        let configuration = configuration.to_string();
         lab.run(&node, &["bash", "-ec", CONFIGURE, CONFIGURATION, &configuration])?;
         lab.run(&node, &["bash", "-c", START, CONFIGURATION])?;
         wait::until("Patroni's first primary", LIMIT, || primary(&lab).map(Seen::Yes))?;
@@ -89,9 +98,10 @@ pub(super) fn switchover(lab: &Lab) -> Result<Outcome> {
     let command = format!("patronictl -c {CONFIGURATION} switchover --leader {old} --candidate {new} --force >&2");
     lab.expect(&old, &command, &[0])?;
 
-    let streaming = Some(logs::wait_until_all_stream(lab, &new, &client.wait_for_handover()?)?);
-    let whole = client.outage_ms()?;
-    Ok(Outcome { whole, streaming, missing: Some(client.stop(lab, &new)?.missing.len()), ..Outcome::default() })
+    let handover = client.wait_for_handover()?;
+    let streaming = Some(logs::wait_until_all_stream(lab, &new, &handover)?);
+    let (whole, span) = (client.outage_ms()?, Some(handover.gap));
+    Ok(Outcome { whole, streaming, span, missing: Some(client.stop(lab, &new)?.missing.len()), ..Outcome::default() })
 }
 
 /// The outage lasts as long as the rest of the leader's lease, so `phase` says how far within `loop_wait` the node is lost.
@@ -106,9 +116,9 @@ pub(super) fn node_loss(lab: &Lab, contender: Contender, phase: f64) -> Result<O
 
     lab.power_off(&old)?;
 
-    client.wait_for_handover()?;
+    let span = Some(client.wait_for_handover()?.gap);
     let whole = client.outage_ms()?;
-    Ok(Outcome { whole, missing: Some(client.stop(lab, &primary(lab)?)?.missing.len()), ..Outcome::default() })
+    Ok(Outcome { whole, span, missing: Some(client.stop(lab, &primary(lab)?)?.missing.len()), ..Outcome::default() })
 }
 
 /// Patroni moves no address, and a proxy's health checks would add to its outage.
@@ -116,7 +126,7 @@ fn client(lab: &Lab) -> Result<Client> {
     Client::writing(lab.plan.nodes.iter().map(|node| node.address.clone()).collect())
 }
 
-fn primary(lab: &Lab) -> Result<String> {
+pub(super) fn primary(lab: &Lab) -> Result<String> {
     let takes_writes = |node: &String| lab.sql(node, "select pg_is_in_recovery()").is_ok_and(|answer| answer == "f");
     lab.nodes().into_iter().find(takes_writes).ok_or_else(|| Error::Unexpected("no node takes writes".to_owned()))
 }

@@ -142,6 +142,12 @@ impl fmt::Display for Table {
                 }
             }
         }
+        writeln!(f, "\n| bad days, ms | outage | after fencing | of which replay |\n|---|---|---|---|")?;
+        for (contender, found) in &self.agents {
+            for (day, rounds) in &found.bad_days {
+                writeln!(f, "| {}, {} | {rounds} |", contender.title(), day.title())?;
+            }
+        }
         writeln!(f, "\n| median (min to max) | measured | baseline | ratio |\n|---|---|---|---|")?;
         self.outage_ratios().iter().chain(&self.ratios).try_for_each(|ratio| writeln!(f, "| {ratio} |"))?;
         PROFILES.iter().try_for_each(|(measure, title)| write_profile(f, title, &self.profiles(*measure)))?;

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::client::Span;
 use super::phases::Phases;
 
 /// What one round gave, in milliseconds.
@@ -15,6 +16,8 @@ pub(super) struct Outcome {
     /// From the old primary's last row until all standbys stream from the new one.
     pub(super) streaming: Option<f64>,
     pub(super) phases: Option<Phases>,
+    /// When the outage was, or its `part`.
+    pub(super) span: Option<Span>,
     /// Acknowledged rows that the new primary lacks. None for the floor, which does not replicate.
     pub(super) missing: Option<usize>,
 }

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use super::client::Client;
 use super::contender::Contender;
-use super::{cost, patroni};
+use super::{bad_days, cost, patroni};
 use crate::cluster::build::{self, Wish};
 use crate::cluster::claim::{self, Claim};
 use crate::cluster::node_shell::{check_on, run_on, sql_on};
 use crate::cluster::state::{RESOURCE, State};
 use crate::error::Result;
+use crate::harness::lab::CLONE;
 use crate::harness::{Lab, full_strength};
 use crate::profile::{Profile, SyncMode};
 use crate::wait::{self, Seen};
@@ -33,6 +34,8 @@ pub(super) enum Setup {
     WithoutAddress,
     Sbd,
     SevenNodes,
+    /// With large buffers, many connections and an archive.
+    BadDays,
 }
 
 #[derive(Debug)]
@@ -109,7 +112,7 @@ impl Stage {
         }
         let mut wish = self.contender.wish(self.wish.install.as_deref());
         match setup {
-            Setup::Usual | Setup::Distant => {}
+            Setup::Usual | Setup::Distant | Setup::BadDays => {}
             Setup::WithoutAddress => "three-nodes-without-vip".clone_into(&mut wish.example),
             Setup::Sbd => wish.sbd = true,
             Setup::SevenNodes => wish.nodes = (1..=7).map(|number| format!("srv{number}")).collect(),
@@ -138,7 +141,7 @@ impl Stage {
 
     fn build(&self) -> Result<Lab> {
         if self.contender.is_patroni() {
-            return patroni::build(self.contender, &self.wish);
+            return patroni::build(self.contender, &self.wish, self.setup);
         }
         build::up(&self.wish)?;
         let lab = Lab::attach()?;
@@ -147,6 +150,12 @@ impl Stage {
             start_unmanaged_servers(&lab)?;
         }
         self.wait_until_ready(&lab, FIRST_LIMIT)?;
+        if self.setup == Setup::BadDays {
+            lab.nodes().iter().try_for_each(|node| lab.configure(node, &bad_days::settings()))?;
+            lab.run_somewhere_within(&["pcs", "resource", "disable", CLONE, "--wait"], FIRST_LIMIT)?;
+            lab.run_somewhere_within(&["pcs", "resource", "enable", CLONE], FIRST_LIMIT)?;
+            self.wait_until_ready(&lab, FIRST_LIMIT)?;
+        }
         // A standby connects anew when it is given its slot.
         if lab.plan.has_slots() {
             lab.wait_for_slots()?;

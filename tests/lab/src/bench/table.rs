@@ -7,6 +7,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::Measure;
+use super::bad_days::{Day, Rounds};
 use super::contender::Contender;
 use super::cost::Costs;
 use super::drivers::Sessions;
@@ -40,6 +41,7 @@ pub(super) struct Findings {
     /// Until all standbys stream again.
     pub(super) streaming_ms: BTreeMap<Measure, Series>,
     phases_ms: BTreeMap<Measure, Vec<Phases>>,
+    pub(super) bad_days: BTreeMap<Day, Rounds>,
     /// Acknowledged rows that the survivor lacked, over all rounds.
     pub(super) missing_rows: BTreeMap<Measure, usize>,
     pub(super) failures: BTreeMap<Measure, Vec<String>>,

@@ -56,14 +56,19 @@ impl Lab {
 
     /// So many sessions at the virtual address, which do nothing until their machine is dropped.
     pub(crate) fn idle_connections(&self, count: usize) -> Result<Machine> {
+        self.idle_connections_to(&self.primary()?, VIP, count)
+    }
+
+    /// The same at any `host` of that primary.
+    pub(crate) fn idle_connections_to(&self, primary: &str, host: &str, count: usize) -> Result<Machine> {
         let pgbench = format!(
             "echo '\\sleep 1000 s' >/tmp/idle; until {}/pgbench -n -f /tmp/idle -c {count} \
-             'host={VIP} user=client dbname=postgres sslmode=disable'; do sleep 0.2; done >/dev/null 2>&1",
+             'host={host} user=client dbname=postgres sslmode=disable'; do sleep 0.2; done >/dev/null 2>&1",
             self.plan.bindir().display()
         );
-        let (machine, primary) = (Machine::start(&["sh", "-c", &pgbench])?, self.primary()?);
+        let machine = Machine::start(&["sh", "-c", &pgbench])?;
         let sql = format!("select count(*) >= {count} from pg_stat_activity where client_addr = '{}'", machine.address);
-        wait::until_true("idle connections", 3 * BEGIN_LIMIT, || Ok(self.sql(&primary, &sql)? == "t"))?;
+        wait::until_true("idle connections", 3 * BEGIN_LIMIT, || Ok(self.sql(primary, &sql)? == "t"))?;
         Ok(machine)
     }
 
