@@ -112,6 +112,9 @@ fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
 
     let is_cut_off = !upstream::following(session, None, limit(cx)).ok()?.streams;
     let promoted = members::promoted(cx.cluster(), limit(cx)).ok()?;
+    if is_failing_over(cx, &promoted) {
+        return Some(ReachabilityNotes { unreached: before.unreached.clone(), ..found });
+    }
     if let [primary] = &promoted[..] {
         let (fails_again, unreached) = concurrently(|| fails(PATIENT), || unreached_among(cx, &promoted, port));
         if fails_again {
@@ -130,6 +133,13 @@ fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
         }
     }
     Some(found)
+}
+
+/// Pacemaker runs one action of a resource at a time, so a notification would wait while this monitor tries a lost node,
+/// or a virtual address that starts only after that notification.
+fn is_failing_over(cx: &Context, promoted: &[NodeName]) -> bool {
+    let awaits_post_promote = !promoted.is_empty() && cx.notes.load().election.undecided_since_ms.is_some();
+    awaits_post_promote || members::membership(cx.cluster(), limit(cx)).is_ok_and(|it| !it.unfenced.is_empty())
 }
 
 /// Tries the addresses from which a candidate would fetch WAL.
