@@ -19,8 +19,7 @@ use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 /// The time limit for all of it.
 const PATIENCE: Duration = Duration::from_secs(6);
 
-/// How long to wait for streaming after a change. It takes milliseconds if the promoted node is reachable, and actions
-/// ordered after a promotion wait for its notifications.
+/// How long to wait for streaming after a change. It takes milliseconds if the promoted node is reachable.
 const SETTLE: Duration = Duration::from_secs(3);
 
 /// The minimum interval between queries to the cluster by a standby that is not streaming.
@@ -140,7 +139,8 @@ fn follow(cx: &Context, session: &Session, promoted: Option<&[NodeName]>, deadli
         return Ok(());
     }
     log::info!("primary_conninfo names {host} now, the address of the promoted node {leader}");
-    await_streaming(session, host, deadline)
+    // Whatever is ordered after the promotion would wait too.
+    if promoted.is_some() { Ok(()) } else { await_streaming(session, host, deadline) }
 }
 
 fn refuse_old_version(cx: &Context) -> Result<(), Problem> {

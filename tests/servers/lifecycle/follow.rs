@@ -154,7 +154,8 @@ fn without_an_attribute_the_host_is_the_nodes_name() {
     cluster.attributes.set_address("srv2", "");
     let answer = told_of_promotion(&standby, "srv2").run().expect_code(0);
     assert_eq!(setting(&standby), conninfo("srv3", "srv2"));
-    assert_eq!(answer.logged("does not stream from srv2 yet"), 1, "{answer:?}");
+    assert_eq!(answer.logged("primary_conninfo names srv2 now"), 1, "{answer:?}");
+    assert_eq!(answer.logged("stream"), 0, "the notification waits for the stream: {answer:?}");
 }
 
 #[test]
