@@ -59,6 +59,7 @@ pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
 pub(crate) fn prepare_succession(cx: &Context) {
     let is_due = Wish::is_on(&cx.request.parameters)
         && cx.is_candidate()
+        && cx.request.notification.is_switchover()
         && progress::streams_by_title(cx.instance()) == Some(true);
     if let Some(Ok(session)) = is_due.then(|| connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK))) {
         cx.notes.change(|notes| notes.standby.asked_for_claim_ms = None);
