@@ -177,10 +177,11 @@ pub(super) fn watch_process(pid: i32) -> Watch {
     Watch::over(Whom::These(vec![pid]))
 }
 
-/// Watches the archiver and its command.
+/// Watches the present archiver and its command. A server that shuts down starts no other, and each search for one would
+/// compete with thousands of backends that exit.
 #[must_use]
 pub fn watch_archiver(instance: &Instance) -> Watch {
-    Watch::over(Whom::Titled(Box::new(instance.clone()), &["archiver"]))
+    Watch::over(Whom::These(titled(instance, &["archiver"])))
 }
 
 /// Whether the archiver is working on a file (`archiver archiving 0000..`).

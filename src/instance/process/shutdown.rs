@@ -121,13 +121,13 @@ fn how_it_ended(instance: &Instance) -> Ending {
 fn stop_fast(instance: &Instance, budget: Budget, senders: &Senders, is_elsewhere: &dyn Fn() -> bool) -> Fast {
     let processes = processes::of(instance);
     let (deadline, mut watch) = (Deadline::after(budget.fast), progress::watch_shutdown(instance));
+    let (mut archiving, mut is_last_file) = (progress::watch_archiver(instance), false);
     if !signal_postmaster(instance, Signal::SIGINT) {
         // Its remaining processes may be waiting for a disk, and the other nodes for this one to be fenced.
         return if is_elsewhere() { Fast::GivenUp } else { Fast::NotInTime };
     }
     let logical = senders.decoding.iter().map(|sender| (sender.pid, sender.is_near));
     let mut outsiders = Outsiders::watch(instance, logical, &senders.outside);
-    let (mut archiving, mut is_last_file) = (progress::watch_archiver(instance), false);
     let mut pace = Pace::up_to(Duration::from_millis(10));
     while processes::postmaster(instance).is_some() {
         outsiders.iter_mut().for_each(Outsiders::disconnect_overdue);
