@@ -111,7 +111,7 @@ impl Log for Journal {
                 Level::Debug | Level::Trace => for_debugging(record),
                 Level::Error | Level::Warn | Level::Info => one_line(&record.args().to_string(), LONGEST),
             };
-            if record.level() <= Level::Warn && repeats::is_repeated(&line) {
+            if record.level() <= Level::Warn && record.target() != repeats::NEWS && repeats::is_repeated(&line) {
                 return log::debug!("still: {line}");
             }
             if let Some(first) = &self.members {

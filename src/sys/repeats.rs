@@ -4,6 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
+/// The target of a warning whose caller knows that it is news, such as a disqualification. It is never omitted.
+pub(crate) const NEWS: &str = "pgbaton::news";
+
 struct Filter {
     known: BTreeSet<String>,
     seen: BTreeMap<String, String>,

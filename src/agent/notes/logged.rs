@@ -54,7 +54,7 @@ pub(crate) struct Warning {
 
 impl Logged {
     /// The gists of the warnings that the next monitor need not log. One that has come once and gone may report an
-    /// event, such as a disqualification, so its return is logged too.
+    /// event, such as a restart, so its return is logged too.
     pub(super) fn known_warnings(&self) -> BTreeSet<String> {
         let lasting = self.recent.iter().filter(|(_, warning)| warning.in_last_monitor || warning.monitors > 1);
         lasting.map(|(gist, _)| gist.clone()).chain(self.warning.as_deref().map(gist)).collect()

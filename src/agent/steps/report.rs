@@ -24,6 +24,7 @@ use crate::policy::condition::{Condition, DegradedMemory, DegradedStep, Showing,
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::ms_since_boot;
+use crate::sys::repeats::NEWS;
 use crate::types::{Degraded, ExitCode, Failure, Role};
 
 /// The time limit for one call about the attribute or the listed result.
@@ -41,12 +42,15 @@ pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> O
     let refused = found.map(|(_, why)| why.to_owned());
     let mut is_new = false;
     cx.notes.change(|notes| {
+        if refused.is_none() && notes.logged.login_refused.is_some() {
+            log::info!("the server admits the agent again");
+        }
         is_new = refused.is_some() && notes.logged.login_refused != refused;
         notes.logged.login_refused = refused;
     });
     let (role, why) = found?;
     if is_new {
-        log::warn!("the server is alive and refuses the agent: {why}; it is a {role} by its files");
+        log::warn!(target: NEWS, "the server is alive and refuses the agent: {why}; it is a {role} by its files");
     }
     Some(Condition::login_refused(role, why))
 }

@@ -21,6 +21,7 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::GRACE;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::sync::target::Wish;
+use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, ms_since_boot, now};
 use crate::types::{Failure, Moment, NodeName, Position, Score, Timeline, Vote};
 
@@ -76,7 +77,7 @@ pub(crate) fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) ->
         return Ok(());
     }
     let lacks = Disqualification::because(cause, Moment::from(now()));
-    log::warn!("{own} is not to be promoted: {lacks}");
+    log::warn!(target: NEWS, "{own} is not to be promoted: {lacks}");
     finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline)
         .map_err(Failure::of)?;
     scores::write(cx.cluster(), &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)

@@ -16,6 +16,7 @@ use crate::policy::election::disqualification::{Plan, View, plan};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
+use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, ms_since_boot, now};
 use crate::types::{Lsn, Moment, NodeName, Position, Role, Score, Stored, Timeline};
 
@@ -180,7 +181,7 @@ fn write_changes(
     let begun: Vec<_> = changes
         .map(|(node, lacks)| {
             match &lacks {
-                Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
+                Some(lacks) => log::warn!(target: NEWS, "{node} is not to be promoted: {lacks}"),
                 None => log::info!("{node} has caught up with this primary: it may be promoted again"),
             }
             let writing = safety_records::begin_writing_disqualification(cx.cluster(), &node, lacks.as_ref());
