@@ -94,9 +94,24 @@ fn a_standby_whose_file_system_is_frozen_holds_up_no_promotion() {
     second.await_streaming("srv3");
     let _ = fs::remove_file(third.data.with_file_name("data.timeline"));
     volume.freeze();
-    let answer = answered_within(&call("monitor").timeout(10_000), Duration::from_secs(10));
+    let monitor = || answered_within(&call("monitor").timeout(10_000), Duration::from_secs(10));
+    let (answer, hanging) = (monitor(), hanging_agents(third));
+    let (later_answers, hanging_later) = ([monitor(), monitor()], hanging_agents(third));
     volume.thaw();
-    assert_eq!(answer, Some(0), "the monitor");
+    assert_eq!((answer, later_answers), (Some(0), [Some(0); 2]), "the monitors");
+    assert_eq!((hanging, hanging_later), (1, 1), "processes that wait for the file system");
+}
+
+/// The threads of the node's agent that wait in the kernel. Their process has no environment any more, so they are known
+/// by the one of the thread.
+fn hanging_agents(node: &Node) -> usize {
+    let processes = fs::read_dir("/proc").unwrap().flatten();
+    let threads = processes.flat_map(|it| fs::read_dir(it.path().join("task")).into_iter().flatten().flatten());
+    let read = |thread: &fs::DirEntry, file| {
+        String::from_utf8_lossy(&fs::read(thread.path().join(file)).unwrap_or_default()).into_owned()
+    };
+    let data = format!("OCF_RESKEY_pgdata={}\0", node.data.display());
+    threads.filter(|it| read(it, "stat").contains(") D ") && read(it, "environ").contains(&data)).count()
 }
 
 /// Its server answers, and has most.
