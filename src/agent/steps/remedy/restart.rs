@@ -86,7 +86,8 @@ fn check(cx: &Context, session: Option<&Session>) -> Result<(), String> {
         return Err(why);
     }
     check_files(cx, session)?;
-    if cx.deadline().remaining() < BRIEF_STOP {
+    // Watching a server that accepts no connections takes half of each monitor, so it would never have more time.
+    if session.is_some() && cx.deadline().remaining() < BRIEF_STOP {
         return Err("too little time is left; if that lasts, raise the monitor's timeout".to_owned());
     }
     Ok(())
