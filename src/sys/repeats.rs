@@ -41,7 +41,8 @@ pub(crate) fn gist(warning: &str) -> String {
         let word = word.trim_matches(|c: char| c.is_ascii_punctuation());
         let is_address = word.matches('.').count() > 1;
         let is_numeral = |c: char| c.is_ascii_digit() || "ABCDEF/.".contains(c);
-        word.starts_with(|c: char| c.is_ascii_digit()) && word.chars().all(is_numeral) && !is_address
+        let is_position = word.contains('/');
+        (is_position || word.starts_with(|c: char| c.is_ascii_digit())) && word.chars().all(is_numeral) && !is_address
     };
     warning.split(' ').map(|word| if is_figure(word) { "#" } else { word }).collect::<Vec<_>>().join(" ")
 }
@@ -52,7 +53,7 @@ mod tests {
 
     #[test]
     fn figures_do_not_tell_warnings_apart_but_nodes_do() {
-        assert_eq!(gist("process 17 (at 0/1A0) waits for 1.5 s"), gist("process 4711 (at 1/F0) waits for 12 s"));
+        assert_eq!(gist("process 17 (at 0/1A0) waits for 1.5 s"), gist("process 4711 (at A/F0) waits for 12 s"));
         assert_ne!(gist("cannot reach srv2"), gist("cannot reach srv3"));
         assert_ne!(gist("cannot reach 10.0.0.2"), gist("cannot reach 10.0.0.3"));
     }

@@ -8,6 +8,7 @@ use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_rejoins, rejoin_slots_to_give_up};
+use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
 
@@ -88,8 +89,7 @@ fn give_up(
     if !gone {
         return Ok(());
     }
-    log::warn!(
-        "gave up the replication slot {name}, which retained {retained} bytes of WAL: {free} bytes are free on the \
+    log::warn!(target: NEWS, "gave up the replication slot {name}, which retained {retained} bytes of WAL: {free} bytes are free on the \
          volume of pg_wal; \
          its node may have to be cloned when it rejoins; enlarge that volume, or set max_slot_wal_keep_size \
          below its size"
@@ -117,8 +117,7 @@ fn give_up_rejoins(keeper: &mut Keeper<'_>) -> Connection {
         return Connection::Usable;
     };
     for (name, pid) in held {
-        log::warn!(
-            "gave up the temporary replication slot {name}, which retained WAL for a rejoining node: {free} bytes are \
+        log::warn!(target: NEWS, "gave up the temporary replication slot {name}, which retained WAL for a rejoining node: {free} bytes are \
              free on the volume of pg_wal; the node may have to be cloned; enlarge that volume"
         );
         processes::terminate(keeper.instance, pid);

@@ -27,6 +27,7 @@ use crate::policy::sync::target::{Known, Wish};
 use crate::policy::sync::words::{Outcome, absentee};
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
+use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
 use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SystemId, Timeline};
 
@@ -65,7 +66,7 @@ impl Run {
         // A remote node is not among the known ones.
         let others = known.nodes.iter().chain(&named).chain(running.into_iter().flatten());
         if let Some(cancelled) = self.memory.observe(&self.look, others.filter(|node| **node != self.own), now) {
-            log::warn!("{cancelled}: visible, and on {} alone until a standby has them", self.own);
+            log::warn!(target: NEWS, "{cancelled}: visible, and on {} alone until a standby has them", self.own);
         }
         let Run { own, wish, occasion, memory, look, confirmed, .. } = &*self;
         let facts =
@@ -319,7 +320,7 @@ fn take(cx: &Context, plan: &Plan, run: &mut Run, system: SystemId, recorded: &R
         Step::Record(claim) => orders::record(cx, system, claim, run.deadline),
         Step::Retract => {
             orders::record(cx, system, &Claim::alone(&run.own), run.deadline)?;
-            log::warn!("{}", retraction(recorded, run, plan));
+            log::warn!(target: NEWS, "{}", retraction(recorded, run, plan));
             Ok(())
         }
         Step::Confirm => {
