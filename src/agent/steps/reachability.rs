@@ -20,6 +20,9 @@ const TRIED_MS: u64 = 9_000;
 /// How long a successor that was turned down stays without a score in any case, so that its switchover is taken back.
 const TURNED_DOWN_MS: u64 = 20_000;
 
+/// How long after a vote the post-promote notification is usually due.
+const PROMOTION_MS: u64 = 30_000;
+
 /// A step of each monitor.
 pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
     let (before, now) = (cx.notes.load().reachability, ms_since_boot());
@@ -138,7 +141,10 @@ fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
 /// Pacemaker runs one action of a resource at a time, so a notification would wait while this monitor tries a lost node,
 /// or a virtual address that starts only after that notification.
 fn is_failing_over(cx: &Context, promoted: &[NodeName]) -> bool {
-    let awaits_post_promote = !promoted.is_empty() && cx.notes.load().election.undecided_since_ms.is_some();
+    let election = cx.notes.load().election;
+    // That notification may have been missed.
+    let has_just_voted = election.undecided_seen_ms.is_some_and(|ms| ms_since_boot().abs_diff(ms) < PROMOTION_MS);
+    let awaits_post_promote = !promoted.is_empty() && election.undecided_since_ms.is_some() && has_just_voted;
     awaits_post_promote || members::membership(cx.cluster(), limit(cx)).is_ok_and(|it| !it.unfenced.is_empty())
 }
 
