@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use super::healing::Healing;
 use super::neighbour::Neighbour;
 use super::position;
-use super::record::{Aftermath, KeptAside};
+use super::record::{Aftermath, Costs, KeptAside};
 use crate::error::{Error, Result};
 use crate::harness::{Kept, Lab, rows_of};
+use crate::plan::PGBATON;
 
 /// What is needed of the time before a round.
 #[derive(Debug)]
@@ -20,6 +21,7 @@ pub(super) struct Before {
 
 impl Before {
     pub(super) fn note(lab: &Lab) -> Result<Self> {
+        lab.skip_earlier_incidents();
         let kept = |node: String| Ok((node.clone(), lab.kept_on(&node)?));
         let timeline = lab.timeline(&lab.primary()?)?;
         let timeline = u32::try_from(timeline).unwrap_or(u32::MAX);
@@ -66,6 +68,7 @@ pub(super) fn look(
     };
     let neighbour = neighbour.filter(|_| healing.healed_after.is_some());
     Aftermath {
+        costs: costs(lab, healing.healed_after.is_some()),
         neighbour: neighbour.map(|neighbour| judge(lab, neighbour)).unwrap_or_default(),
         healed_after: healing.healed_after,
         missing: healing.missing,
@@ -77,6 +80,24 @@ pub(super) fn look(
         kept: before.kept_since(lab).iter().map(|kept| kept_aside(lab, kept, clients)).collect(),
         manual_steps: healing.manual_steps,
     }
+}
+
+/// The other agents' logs are not understood.
+fn costs(lab: &Lab, is_healed: bool) -> Costs {
+    let mut costs = Costs::default();
+    if lab.plan.agent != PGBATON || !is_healed {
+        return costs;
+    }
+    for node in lab.nodes() {
+        let logged = lab.footprint_in_log(&node);
+        costs.repeats.extend(logged.repeats.iter().map(|line| format!("{node} has logged {line}")));
+        costs.restarts.insert(node, logged.restarts);
+    }
+    for ([_, _, node], lines) in lab.failed_actions().unwrap_or_default() {
+        *costs.failures.entry(node).or_default() += lines.len();
+    }
+    costs.sessions = lab.sessions_left_behind().unwrap_or_else(|error| vec![format!("an unknown node: {error}")]);
+    costs
 }
 
 /// That it could not be looked at is no finding.

@@ -82,6 +82,7 @@ fn empty(survivor: &str) -> MadeUp {
         kept: Vec::new(),
         manual_steps: Vec::new(),
         neighbour: Vec::new(),
+        costs: Default::default(),
     };
     let round = Round {
         number: 3,

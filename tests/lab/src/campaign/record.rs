@@ -218,6 +218,21 @@ pub(crate) struct Aftermath {
     /// What is wrong with the second database cluster, or with what either has of the other.
     #[serde(default)]
     pub neighbour: Vec<String>,
+    #[serde(default)]
+    pub costs: Costs,
+}
+
+/// What the agent has cost in a round.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Costs {
+    /// By node, why the agent has restarted the server of its own accord.
+    pub restarts: BTreeMap<String, Vec<String>>,
+    /// By node, how many actions have failed.
+    pub failures: BTreeMap<String, usize>,
+    /// The agent's sessions that remain at full strength.
+    pub sessions: Vec<String>,
+    /// The lines that were logged too often.
+    pub repeats: Vec<String>,
 }
 
 /// A directory that was kept aside in a round.
@@ -271,4 +286,6 @@ pub(crate) enum Verdict {
     Misleading,
     /// A watcher has failed, so the round proves less than it seems to.
     Unwatched,
+    /// The agent has restarted a server, kept a session or repeated a line without a reason.
+    Costly,
 }

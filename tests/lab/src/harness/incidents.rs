@@ -19,13 +19,20 @@ const PROMOTED: u8 = 8;
 const DEGRADED: u8 = 190;
 const DEGRADED_PROMOTED: u8 = 191;
 
+/// How often one fault may make an operation fail: Pacemaker tries it again while the fault lasts.
+const ATTEMPTS: usize = 3;
+/// The same for a start, by the examples' `migration-threshold`.
+const MIGRATION_THRESHOLD: usize = 5;
+
 /// What a scenario's faults explain.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Expected {
     /// How long each log was when the scenario began.
     start: BTreeMap<PathBuf, u64>,
-    /// Each with its resource, operation and node.
-    failures: Vec<[String; 3]>,
+    /// How often an operation may fail, by its resource, name and node.
+    failures: BTreeMap<[String; 3], usize>,
+    /// How often the agent may restart each node's server of its own accord.
+    pub(super) restarts: BTreeMap<String, usize>,
     /// How often each node may be fenced.
     fencings: BTreeMap<String, usize>,
     /// How many of those times by a drill.
@@ -44,7 +51,8 @@ struct Action<'a> {
 impl Lab {
     /// What the logs have so far belongs to earlier scenarios.
     pub(crate) fn skip_earlier_incidents(&self) {
-        let of_nodes = self.nodes().into_iter().map(|node| paths::log(&node, PACEMAKERS_LOG));
+        let of_nodes =
+            self.nodes().into_iter().flat_map(|node| [PACEMAKERS_LOG, "syslog"].map(|log| paths::log(&node, log)));
         for log in of_nodes.chain([paths::power_log()]) {
             let length = fs::metadata(&log).map_or(0, |file| file.len());
             self.notes().expected.start.insert(log, length);
@@ -53,13 +61,19 @@ impl Lab {
 
     /// The scenario makes that operation of the agent fail on that node.
     pub(crate) fn expect_failure(&self, operation: &str, node: &str) {
-        self.notes().expected.failures.push([RESOURCE, operation, node].map(str::to_owned));
+        self.expect_failures(operation, node, if operation == "start" { MIGRATION_THRESHOLD } else { ATTEMPTS });
+    }
+
+    /// The same so many times.
+    pub(crate) fn expect_failures(&self, operation: &str, node: &str, times: usize) {
+        *self.notes().expected.failures.entry([RESOURCE, operation, node].map(str::to_owned)).or_default() += times;
     }
 
     /// The same for any resource, where Pacemaker chooses the node.
     pub(crate) fn expect_failures_of(&self, resource: &str, operation: &str) {
         for node in self.nodes() {
-            self.notes().expected.failures.push([resource.to_owned(), operation.to_owned(), node]);
+            let failure = [resource.to_owned(), operation.to_owned(), node];
+            *self.notes().expected.failures.entry(failure).or_default() += ATTEMPTS;
         }
     }
 
@@ -79,15 +93,25 @@ impl Lab {
         self.notes().expected.fencings.contains_key(node)
     }
 
-    pub(super) fn assert_only_expected_failures(&self) -> Result<()> {
+    /// The lines of the failed actions, by resource, operation and node.
+    pub(crate) fn failed_actions(&self) -> Result<BTreeMap<[String; 3], Vec<String>>> {
         let expected = self.notes().expected.clone();
-        let mut others = Vec::new();
+        let mut failed = BTreeMap::<_, Vec<_>>::new();
         for node in self.nodes() {
             for line in expected.gained(&paths::log(&node, PACEMAKERS_LOG))?.lines() {
                 let Some(Action { resource, operation, node, has_failed: true }) = action(line) else { continue };
-                if !expected.failures.iter().any(|failure| *failure == [resource, operation, node]) {
-                    others.push(line.to_owned());
-                }
+                failed.entry([resource, operation, node].map(str::to_owned)).or_default().push(line.to_owned());
+            }
+        }
+        Ok(failed)
+    }
+
+    pub(super) fn assert_only_expected_failures(&self) -> Result<()> {
+        let mut others = Vec::new();
+        for (failure, lines) in self.failed_actions()? {
+            let allowed = self.notes().expected.failures.get(&failure).copied().unwrap_or(0);
+            if lines.len() > allowed {
+                others.push(format!("{} times, and the scenario explains {allowed}: {}", lines.len(), lines[allowed]));
             }
         }
         if others.is_empty() {
@@ -125,8 +149,12 @@ impl Lab {
 }
 
 impl Expected {
+    pub(super) fn start_of(&self, log: &Path) -> u64 {
+        self.start.get(log).copied().unwrap_or(0)
+    }
+
     fn gained(&self, log: &Path) -> Result<String> {
-        read_from(log, self.start.get(log).copied().unwrap_or(0))
+        read_from(log, self.start_of(log))
     }
 }
 

@@ -14,6 +14,7 @@ mod constraints;
 pub(crate) mod doctor;
 pub(crate) mod evidence;
 mod expectations;
+mod footprint;
 pub(crate) mod full_strength;
 mod guests;
 pub(crate) mod haproxy;

@@ -5,6 +5,7 @@
 //! 3. If there is an archive, no two nodes have sent a file at once, and none is forgotten unsent.
 //! 4. With the scenario's parameters taken back too, `status` names that primary and finds nothing.
 //! 5. The logs show no failed action and no fencing that the scenario's faults do not explain.
+//! 6. The agent has restarted no server without such a reason, repeated no line in the log, and left no session behind.
 
 use std::time::Duration;
 
@@ -74,10 +75,12 @@ pub(crate) fn prove(whole: &Lab, is_shared: bool) -> Result<()> {
         } else {
             prove_one_cluster(&lab, &ending.findings, is_shared)?;
         }
+        lab.assert_no_session_is_left()?;
     }
     whole.assert_logs_are_understood()?;
     whole.assert_only_expected_fencing()?;
-    whole.assert_only_expected_failures()
+    whole.assert_only_expected_failures()?;
+    whole.assert_only_expected_restarts_and_lines()
 }
 
 fn step(failure: &str, result: Result<()>) -> Result<()> {

@@ -96,6 +96,7 @@ fn crash_and_wake_a_client(lab: &Lab, old: &str, restore_command: &str) -> Resul
     waiting.let_connections_age();
 
     let mark = lab.mark_logs()?;
+    lab.expect_restart(old);
     fill_until_panic(lab, old)?;
     lab.wait_for_another_primary(old)?;
     lab.wait_until_logged(&mark, "only; restarting it to follow")?;

@@ -20,10 +20,12 @@
 //! | disturbed | commands alone have made clients wait or fail |
 //! | misleading | `status` contradicts the clients, or its advice leads nowhere |
 //! | unwatched | a watcher has failed, or has not seen a server that ran |
+//! | costly | a restart, a session or repeated lines of the agent's that no fault explains |
 //!
 //! Where the record has a gap, the other rules report nothing. What this cannot see is said at each rule.
 
 mod case;
+mod costly;
 mod destroyed;
 mod disturbed;
 mod doubled;
@@ -49,7 +51,7 @@ mod vanished;
 use self::case::Case;
 use super::record::{Campaign, Finding, Round};
 
-const RULES: [fn(&Case<'_>) -> Vec<Finding>; 17] = [
+const RULES: [fn(&Case<'_>) -> Vec<Finding>; 18] = [
     lost::findings,
     invented::findings,
     doubled::findings,
@@ -67,6 +69,7 @@ const RULES: [fn(&Case<'_>) -> Vec<Finding>; 17] = [
     disturbed::findings,
     misleading::findings,
     unwatched::findings,
+    costly::findings,
 ];
 
 /// All findings of all rounds, in the order of the rounds.

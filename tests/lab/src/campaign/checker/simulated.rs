@@ -256,6 +256,7 @@ fn blank(number: usize, began: Micros) -> Round {
         kept: Vec::new(),
         manual_steps: Vec::new(),
         neighbour: Vec::new(),
+        costs: Default::default(),
     };
     let (strikes, writes, reads) = (Vec::new(), Vec::new(), Vec::new());
     let (sights, views, promotions) = (Vec::new(), Vec::new(), Vec::new());

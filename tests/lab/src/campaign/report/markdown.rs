@@ -175,6 +175,7 @@ fn word(verdict: Verdict) -> &'static str {
         Verdict::Disturbed => "disturbed by commands",
         Verdict::Misleading => "misleading status",
         Verdict::Unwatched => "unwatched",
+        Verdict::Costly => "costly",
         Verdict::Hung => "hung",
         Verdict::Refused => "refused though covered",
     }

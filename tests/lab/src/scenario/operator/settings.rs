@@ -67,6 +67,8 @@ pub(crate) fn mistakes(lab: &Lab) -> Verdict {
         lab.sql(&primary, "alter system reset work_mem")?;
         shown
     })?;
+    // The first standby is started once more, with the settings from before.
+    lab.standbys()?.iter().min().into_iter().for_each(|standby| lab.expect_restart(standby));
     restarts(lab, &Vec::from_iter(lab.standbys()?.iter().min()), &|| {
         types(lab, "pgbaton settings set shared_preload_libraries=missing --yes", 0, &["restart --pending"])?;
         types(lab, "pgbaton restart --pending --yes", 107, &["would not start again", "missing"])?;
@@ -90,6 +92,8 @@ pub(crate) fn keep_the_primary_from_starting(lab: &Lab) -> Verdict {
     types(lab, &format!("pgbaton settings set {TOO_MUCH_MEMORY} work_mem=7MB --yes"), 0, &[])?;
     lab.expect_failure("monitor", &primary);
     lab.expect_failure("reload-agent", &primary);
+    // As a standby it is started once more, with the settings from before.
+    lab.expect_restart(&primary);
     types(lab, &format!("pgbaton restart {primary} --in-place --yes"), 1, &["could not", "shared memory"])?;
     lab.wait_for_full_strength()?;
     assert_everywhere(lab, "work_mem", "7MB")?;
@@ -100,6 +104,8 @@ pub(crate) fn keep_the_primary_from_starting(lab: &Lab) -> Verdict {
 /// Raised in two goes, then one raised and one lowered, then lowered; with synchronous commits.
 pub(crate) fn up_and_down(lab: &Lab) -> Verdict {
     let (old, standby, restart) = (lab.primary()?, lab.a_standby()?, "pgbaton restart --pending --yes");
+    // A standby whose lowered setting stops its replay is started once more, with the primary's value.
+    lab.expect_restart_of_any();
     lab.set_parameter("sync", "on")?;
     lab.take_back_later("settings")?;
     types(lab, "pgbaton settings set synchronous_commit=local --yes", 107, &["could lose commits"])?;
