@@ -151,7 +151,9 @@ pub(crate) fn unusable(command: &str, has_tablespaces: bool, lacks_archive: bool
     let has = |mark| command.split("%%").any(|part| part.contains(mark));
     match () {
         () if !has("%p") => Some("the command lacks %p, the directory to restore into; add it"),
-        () if has_tablespaces && !has("%s") => Some("the command lacks %s; map each tablespace to LOCATION/%s"),
+        () if has_tablespaces && !has("%s") => Some(
+            "the command lacks %s; map each tablespace to LOCATION/%s, or end it with '# %s' if the backup has none",
+        ),
         () if lacks_archive => Some("restore_command is not set, so a backup would get no WAL; set it"),
         () => None,
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::kept::{LIST, is_list, restore_own_list, spare_own_list, suffix, write_list};
 use super::paths::{access, is_there, links};
 use super::tablespaces::foreign_entry;
-use crate::instance::files::io::{beside, sync_parent};
+use crate::instance::files::io::{beside, naming, sync_parent};
 use crate::instance::files::layout;
 use crate::policy::rejoin::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
 use crate::sys::has_mount_point;
@@ -191,13 +191,18 @@ impl Move<'_> {
 
     /// Removes the directories in the old places, which must be empty.
     pub(in crate::instance) fn vacate(&self) -> io::Result<()> {
-        self.moved().into_iter().map(|(place, _)| place).filter(|place| is_there(place)).try_for_each(fs::remove_dir)
+        for (place, _) in self.moved().into_iter().filter(|(place, _)| is_there(place)) {
+            fs::remove_dir(place).map_err(|error| {
+                io::Error::new(error.kind(), format!("{}; move its contents away", naming(place, "remove", &error)))
+            })?;
+        }
+        Ok(())
     }
 
     /// Gives everything its old name back, once the places are vacant. It can be repeated.
     pub(in crate::instance) fn undo(&self) -> io::Result<()> {
         if let Some(kept) = self.kept.filter(|kept| is_there(kept)) {
-            fs::rename(kept, self.data)?;
+            fs::rename(kept, self.data).map_err(|error| naming(kept, "rename", &error))?;
             sync_parent(self.data)?;
         }
         if is_list(&self.data.join(LIST)) {

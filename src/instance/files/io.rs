@@ -133,6 +133,11 @@ pub(in crate::instance) fn remove_file(path: &Path) -> io::Result<()> {
     }
 }
 
+/// The error of the system does not name the file.
+pub(in crate::instance) fn naming(path: &Path, verb: &str, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("cannot {verb} {}: {error}", path.display()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,7 +13,9 @@ use crate::instance::directories::outside::{self, Move, Places};
 use crate::instance::directories::paths::{entries, is_there, resolve};
 use crate::instance::directories::staging::{self, Staging};
 use crate::instance::directories::{kept, own_files, tree};
-use crate::instance::files::io::{beside, create_new, read_up_to, remove_file, replace, sync_directory, sync_parent};
+use crate::instance::files::io::{
+    beside, create_new, naming, read_up_to, remove_file, replace, sync_directory, sync_parent,
+};
 use crate::instance::files::signal_file::RECOVERY_SIGNAL;
 use crate::instance::files::{as_owner, auto_conf, layout};
 use crate::instance::rejoin::from_backup;
@@ -213,9 +215,25 @@ impl State {
         self.record = None;
         self.enter(Phase::Discarding)?;
         let all = self.staging().places.into_iter().flat_map(|place| entries(&place));
-        all.filter(|it| !it.ends_with(crate::instance::LOST_AND_FOUND)).try_for_each(|it| tree::remove(&it))?;
+        // Those first, since only the links in the data directory lead to them.
+        for path in self.replayed_tablespaces().into_iter().chain(all) {
+            if !path.ends_with(crate::instance::LOST_AND_FOUND) {
+                tree::remove(&path).map_err(|error| naming(&path, "remove", &error))?;
+            }
+        }
         self.staging().places.iter().try_for_each(|place| sync_directory(place))?;
         self.enter(Phase::Copying)
+    }
+
+    /// The directories of the tablespaces that the backup lacked, and its replay has created. Their locations are not ours
+    /// to empty, but PostgreSQL lets only one instance of a version use a location.
+    fn replayed_tablespaces(&self) -> Vec<PathBuf> {
+        let Ok(version) = read_up_to(&self.data.join("PG_VERSION"), 16) else { return Vec::new() };
+        let prefix = format!("PG_{}_", version.trim());
+        let locations = entries(&self.data.join("pg_tblspc")).into_iter().filter_map(|link| link.canonicalize().ok());
+        let others = locations.filter(|location| !self.staging().places.contains(location));
+        let is_own = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&prefix));
+        others.flat_map(|location| entries(&location)).filter(is_own).collect()
     }
 
     fn refuse_lost_original(&self) -> io::Result<()> {
