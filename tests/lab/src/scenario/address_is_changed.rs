@@ -19,15 +19,18 @@ pub(super) fn address_is_changed(lab: &Lab) -> Verdict {
     let [steps] = examples(PAGE, "Changing the virtual address")?;
     set_up(lab)?;
     lab.sql("srv1", "create table orders (n int); grant all on orders to client")?;
-    let servers = || lab.nodes().iter().map(|node| lab.server_of(node)).collect::<Result<Vec<_>, _>>();
-    let before = servers()?;
+    let session = format!("psql -Xh {VIP} -U client postgres -c 'select pg_sleep(600)'; touch /tmp/ended");
+    lab.run("srv3", &["bash", "-c", "setsid bash -c \"$0\" >/dev/null 2>&1 &", &session])?;
+    let sleeps = "select count(*) from pg_stat_activity where wait_event = 'PgSleep'";
+    wait::until_true("a session at the old address", LIMIT, || Ok(lab.sql("srv1", sleeps)? == "1"))?;
 
     type_in(lab, steps, "")?;
 
     assert_serves_at(lab, NEW, 1)?;
-    demand(servers()? == before, "a server was restarted")?;
+    demand(lab.type_in("srv3", "test -e /tmp/ended")?.code == 0, "the client at the old address hangs")?;
     // The former primary has never streamed from the new address.
-    lab.expect("srv1", "pgbaton switchover --to srv2 --yes", &[0])?;
+    let successor = if lab.primary()? == "srv1" { "srv2" } else { "srv1" };
+    lab.expect("srv1", &format!("pgbaton switchover --to {successor} --yes"), &[0])?;
     replace_the_disk(lab, "srv3")?;
     assert_serves_at(lab, NEW, 2)?;
 
@@ -48,6 +51,7 @@ fn replace_the_disk(lab: &Lab, node: &str) -> Verdict {
 /// A row that is committed at this address arrives on every node, and `status` has no issue.
 fn assert_serves_at(lab: &Lab, address: &str, n: u32) -> Verdict {
     let insert = format!("insert into orders values ({n})");
+    lab.wait_for_full_strength()?;
     lab.run(&lab.a_standby()?, &["psql", "-Xw", "-h", address, "-U", "client", "-d", "postgres", "-c", &insert])?;
     for node in lab.nodes() {
         let count = format!("select count(*) from orders where n = {n}");
