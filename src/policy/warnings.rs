@@ -68,6 +68,9 @@ pub(crate) struct Usage {
     pub has_wal: bool,
     /// Whether directories are kept aside on it.
     pub has_kept: bool,
+    /// It has no data, but logs or Pacemaker's files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_system: bool,
 }
 
 /// As `df` counts: what is reserved for root is in neither number.
@@ -374,6 +377,10 @@ fn is_behind(backlog: &Backlog, was_behind: bool, now: Moment) -> bool {
 /// which it drops them. Never more than a quarter, or a small volume would always be short.
 fn space_threshold(volume: &Usage, server: Option<&ServerReadings>) -> u64 {
     let Amount { free, total } = volume.bytes;
+    // Nothing there grows with the clients' writes, and such volumes are often well filled.
+    if volume.is_of_system {
+        return (total / 20).min(100 << 20);
+    }
     let mut threshold = (total / 10).clamp(256 << 20, 100 << 30);
     if let Some(server) = server {
         if volume.has_wal && server.slots.iter().any(|slot| SlotName::recognized(&slot.name).is_some()) {

@@ -140,6 +140,10 @@ fn lack_of_bytes(facts: &Facts, node: &NodeName, shortage: &Shortage, sheet: &mu
             let cause = format!("{lack}; the slot {} retains {} of WAL", slot.name, size(slot.retained));
             advise_on_slot(facts, slot, sheet.warn(cause).on(node));
         }
+        _ if volume.is_of_system => {
+            let cause = format!("{lack}, which PostgreSQL or Pacemaker needs; remove files, or enlarge it");
+            sheet.warn(cause).on(node).see(largest("-ahx", &volume.path));
+        }
         _ if is_much(kept, *threshold) => {
             let cause = format!("{lack}; directories that were kept aside take {}", size(kept));
             sheet.warn(cause).on(node).see(facts.own("kept list"));
