@@ -60,7 +60,8 @@ pub(crate) fn run(cx: &Context) -> Outcome {
 fn monitor_server(cx: &Context) -> Outcome {
     let probe = cx.request.meta.probe;
     let (role, session, refused) = match server::observe_patiently(&cx.node, probe)? {
-        Observed::Stopped => return Ok(ExitCode::NotRunning),
+        Observed::Stopped if probe => return Ok(ExitCode::NotRunning),
+        Observed::Stopped => return report_exit(cx),
         Observed::Recovering(mut watch) => return look_after_recovery(cx, &mut watch),
         Observed::Running { role, session, refused } => (role, session, refused),
     };
@@ -80,6 +81,14 @@ fn monitor_server(cx: &Context) -> Outcome {
     }
     let condition = look_after(cx, role, session.as_ref())?.or(login_refused);
     Ok(condition.map_or(healthy(role), |condition| report::publish(cx, &condition)))
+}
+
+/// The start that follows may succeed, and the server exit again in its replay. Then only this failure can tell why.
+fn report_exit(cx: &Context) -> Outcome {
+    match launch::cause_of_exit(cx.instance(), cx.deadline().at_most(Duration::from_millis(200))) {
+        Some(words) => Err(Failure::new(ExitCode::NotRunning, format!("{words}; the server has exited"))),
+        None => Ok(ExitCode::NotRunning),
+    }
 }
 
 /// The upkeep of a recurring monitor. There is no session if the server refuses the agent's login.

@@ -37,6 +37,9 @@ const OF_RECEIVER: [&str; 7] = [
     "of the primary is behind recovery timeline",
 ];
 
+/// The most that a postmaster and its remaining processes log after one of them has failed.
+const LINES_OF_SHUTDOWN: usize = 20;
+
 /// How many characters of a message are kept.
 const LONGEST: usize = 400;
 
@@ -67,6 +70,10 @@ impl Message {
         ERRORS.contains(&self.level.as_str()) && !HARMLESS.iter().any(|words| self.text.contains(words))
     }
 
+    fn is_end_of_process(&self) -> bool {
+        ["terminated by signal", "exited with exit code"].iter().any(|end| self.text.contains(end))
+    }
+
     /// From version 16 on, `could not load pg_hba.conf` has the path of `hba_file`.
     fn is_summary(&self) -> bool {
         self.text.starts_with("could not load /") || SUMMARIES.iter().any(|words| self.text.contains(words))
@@ -86,18 +93,26 @@ pub(crate) fn failure(log: &str) -> Option<String> {
     })
 }
 
+/// Why a server has exited by itself, if its log ends with that. An earlier error may be any client's.
+pub(crate) fn cause_of_exit(log: &str) -> Option<String> {
+    let all = messages(log);
+    let at = all.iter().rposition(|it| it.is_end_of_process() || it.text.starts_with(ROUTINE[0]))?;
+    let is_fatal = |it: &Message| it.text.starts_with("startup process") || it.text.contains("terminated by signal");
+    let end = all.get(at).filter(|it| it.is_end_of_process() && is_fatal(it) && all.len() - at <= LINES_OF_SHUTDOWN)?;
+    let error = all[at.saturating_sub(2)..at].iter().rfind(|it| it.is_error() && it.level != "ERROR");
+    Some(shortened(&error.map_or_else(|| end.in_full(), |error| format!("{}: {}", error.level, error.in_full()))))
+}
+
 /// For a log without an error: the end of a process, else what was printed before logging began, else the last message.
 pub(crate) fn last_sign(log: &str) -> Option<String> {
     let all = messages(log);
-    let is_end =
-        |it: &&Message| ["terminated by signal", "exited with exit code"].iter().any(|end| it.text.contains(end));
     let plain = || {
         let lines = log.lines().filter(|line| message(line).is_none()).skip_while(|line| !line.contains("postgres: "));
         // Where the control file cannot be opened, the cause is in the third line.
         let cause = lines.clone().find_map(|line| line.strip_prefix("but "));
         cause.or_else(|| lines.clone().next()).map(str::to_owned)
     };
-    let found = all.iter().rfind(is_end).map(Message::in_full).or_else(plain);
+    let found = all.iter().rfind(|it| it.is_end_of_process()).map(Message::in_full).or_else(plain);
     let found = found.or_else(|| Some(all.last()?.in_full())).or_else(|| log.trim().lines().next().map(str::to_owned));
     found.as_deref().map(shortened)
 }
@@ -204,6 +219,16 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn only_a_log_that_ends_with_the_servers_exit_tells_its_cause() {
+        let exit = "FATAL:  directory \"/fast\" does not exist\nLOG:  startup process (PID 7) exited with exit code 1\n\
+                    LOG:  database system is shut down\n";
+        assert_eq!(cause_of_exit(exit).unwrap(), "FATAL: directory \"/fast\" does not exist");
+        assert_eq!(cause_of_exit(&format!("{exit}LOG:  starting PostgreSQL 15\n")), None);
+        assert_eq!(cause_of_exit("FATAL:  password authentication failed\n"), None);
+        assert_eq!(cause_of_exit("LOG:  background worker \"launcher\" (PID 7) exited with exit code 1\n"), None);
+    }
 
     #[test]
     fn a_receivers_failure_counts_until_one_streams() {

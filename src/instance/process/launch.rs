@@ -174,6 +174,15 @@ pub fn last_words(instance: &Instance, server: &Launched) -> String {
 
 /// Why the running standby's WAL receiver has ended last, from whichever log the server writes.
 pub(crate) fn receivers_last_words(instance: &Instance, deadline: Deadline) -> Option<String> {
+    server_log::receivers_failure(&end_of_log(instance, deadline)?)
+}
+
+/// Why a server that is down has exited, if it has said so.
+pub(crate) fn cause_of_exit(instance: &Instance, deadline: Deadline) -> Option<String> {
+    server_log::cause_of_exit(&end_of_log(instance, deadline)?)
+}
+
+fn end_of_log(instance: &Instance, deadline: Deadline) -> Option<String> {
     let data = instance.data_directory().to_owned();
     let own = || {
         let mut log = open_log_file(&instance.log_file)?;
@@ -183,7 +192,7 @@ pub(crate) fn receivers_last_words(instance: &Instance, deadline: Deadline) -> O
         io::Result::Ok(String::from_utf8_lossy(&text).into_owned())
     };
     let log = as_owner::run(instance, move || collected(&data, None), deadline.at_most(READING));
-    server_log::receivers_failure(&log.ok().or_else(|| own().ok())?)
+    log.ok().or_else(|| own().ok())
 }
 
 pub(in crate::instance) fn log_error(instance: &Instance, cause: io::Error) -> LaunchError {
