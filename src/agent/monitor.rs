@@ -17,9 +17,10 @@ use super::steps::{
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, processes, progress};
+use crate::instance::server::login;
 use crate::instance::{Session, Watch};
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::monitor::{Answer, Recovery, recovering, suspension};
+use crate::policy::lifecycle::monitor::{Answer, Recovery, recovering, suspension, without_fork};
 use crate::survey::server::{self, Observed};
 use crate::sys::ms_since_boot;
 use crate::types::{ExitCode, Failure, Role, Timeline};
@@ -68,6 +69,7 @@ fn monitor_server(cx: &Context) -> Outcome {
     if role == Role::Standby {
         fail_when_suspended(cx)?;
     }
+    fail_when_unable_to_fork(cx, role, refused.as_deref())?;
     let login_refused = report::note_login_refused(cx, refused.as_deref().map(|why| (role, why)));
     if refused.is_none() {
         warn_of_renamed(cx);
@@ -88,6 +90,23 @@ fn report_exit(cx: &Context) -> Outcome {
     match launch::cause_of_exit(cx.instance(), cx.deadline().at_most(Duration::from_millis(200))) {
         Some(words) => Err(Failure::new(ExitCode::NotRunning, format!("{words}; the server has exited"))),
         None => Ok(ExitCode::NotRunning),
+    }
+}
+
+/// Fails a server that has admitted nobody for long, because it cannot fork. A restart frees its memory and processes.
+fn fail_when_unable_to_fork(cx: &Context, role: Role, refused: Option<&str>) -> Result<(), Failure> {
+    let now = ms_since_boot();
+    let fails_now = refused.is_some() && login::cannot_fork(cx.instance());
+    let since = fails_now.then(|| cx.notes.load().server.cannot_fork_since_ms.unwrap_or(now));
+    cx.notes.change(|notes| notes.server.cannot_fork_since_ms = since);
+    let (Some(since), Some(why)) = (since, refused) else { return Ok(()) };
+    let lasts = Duration::from_millis(now.saturating_sub(since));
+    match without_fork(role, lasts, progress::newest_login(cx.instance()), why) {
+        Answer::Failed(code, why) => {
+            cx.notes.change(|notes| notes.server.cannot_fork_since_ms = None);
+            Err(Failure::new(code, why))
+        }
+        Answer::Running(_) | Answer::RunningWithWarning(..) | Answer::NotRunning | Answer::LookAgain(_) => Ok(()),
     }
 }
 

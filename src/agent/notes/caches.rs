@@ -164,6 +164,9 @@ pub(crate) struct ServerNotes {
     pub recovery: Option<RecoveryNote>,
     /// The id of a suspended process of this standby, and when it was first seen suspended.
     pub suspended: Option<(i32, u64)>,
+    /// Since when each monitor has found the postmaster unable to fork.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cannot_fork_since_ms: Option<u64>,
 }
 
 /// How a server was restarted during a promotion.

@@ -157,6 +157,11 @@ pub fn starts_for(instance: &Instance) -> Option<Duration> {
     titled(instance, &["startup"]).into_iter().filter(|pid| children(*pid).is_empty()).find_map(age_of)
 }
 
+/// The age of the youngest backend of a client that has logged in.
+pub(crate) fn newest_login(instance: &Instance) -> Option<Duration> {
+    processes::logged_in(instance).into_iter().filter_map(age_of).min()
+}
+
 /// The age of the postmaster.
 #[must_use]
 pub fn age(instance: &Instance) -> Option<Duration> {

@@ -5,7 +5,7 @@
 
 use std::error::Error;
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{Shutdown, TcpStream, ToSocketAddrs};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,10 @@ use std::time::Duration;
 use postgres::{Client, Config, NoTls};
 
 use super::error::SqlError;
+use crate::instance::Instance;
+use crate::instance::files::{as_owner, pidfile};
 use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning_by_origin, password};
+use crate::sys::Deadline;
 
 /// The name of the password file in the owner's home, where `psql` looks for it, too. Pacemaker sets no PGPASSFILE.
 const PASSWORD_FILE: &str = ".pgpass";
@@ -232,6 +235,20 @@ fn ask_first_reply(host: &str, port: u16, user: &str, database: &str, bound: Dur
     let stream = TcpStream::connect_timeout(&address, bound)?;
     stream.set_read_timeout(Some(bound))?;
     listen(stream, &packet)
+}
+
+/// Whether the postmaster answers a connection with the error of a failed fork. It sends that unasked, and a backend that
+/// is sent nothing exits without a word.
+pub(crate) fn cannot_fork(instance: &Instance) -> bool {
+    let Some(file) = pidfile::read(instance) else { return false };
+    let Some((directory, port)) = file.socket_directory.zip(file.port) else { return false };
+    let listen = move || {
+        let mut stream = UnixStream::connect(directory.join(format!(".s.PGSQL.{port}")))?;
+        stream.shutdown(Shutdown::Write)?;
+        let mut kind = [0];
+        stream.read_exact(&mut kind).map(|()| kind == [b'E'])
+    };
+    as_owner::run(instance, listen, Deadline::after(Duration::from_millis(500))).unwrap_or(false)
 }
 
 fn start_up(user: &str, database: &str) -> Vec<u8> {

@@ -99,6 +99,18 @@ pub const SUSPENDED: Duration = Duration::from_secs(5);
 /// How long a recovery may do nothing: a command that fetches a file from an archive may take long.
 pub const STANDSTILL: Duration = Duration::from_secs(60);
 
+/// How long a server may be unable to fork. A shortage of memory often passes sooner, and open sessions go on meanwhile.
+const WITHOUT_FORK: Duration = Duration::from_secs(30);
+
+/// The answer for a server in which every monitor has found that for this long. One that admits a client now and then is
+/// at a limit, which a restart would not raise.
+pub(crate) fn without_fork(role: Role, lasts: Duration, newest_login: Option<Duration>, why: &str) -> Answer {
+    if lasts < WITHOUT_FORK || newest_login.is_some_and(|age| age < WITHOUT_FORK) {
+        return Answer::RunningWithWarning(role, why.to_owned());
+    }
+    Answer::Failed(failed(role), format!("{why}; the server has admitted nobody for {} s", lasts.as_secs()))
+}
+
 /// What is known of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovery {
@@ -168,6 +180,13 @@ pub fn unflushed_since(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_server_that_cannot_fork_fails_only_when_it_has_admitted_nobody_for_long() {
+        let fails = |lasts, newest| matches!(without_fork(Role::Primary, lasts, newest, ""), Answer::Failed(..));
+        assert!(fails(WITHOUT_FORK, None) && fails(WITHOUT_FORK, Some(WITHOUT_FORK)));
+        assert!(!fails(WITHOUT_FORK / 2, None) && !fails(WITHOUT_FORK, Some(WITHOUT_FORK / 2)));
+    }
 
     fn code(state: &State, probe: bool) -> Option<ExitCode> {
         match answer(state, probe) {
