@@ -17,7 +17,9 @@ use crate::cluster::{reports, scheduler};
 use crate::policy::change::cure::{self, Cure};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::findings::gate::Operation;
+use crate::policy::overview::commits::{self, Commits};
 use crate::policy::overview::definition::Definition;
+use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Planned, Presence};
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role, span};
@@ -397,4 +399,29 @@ pub(super) fn warn_of_dependents(context: &Context) -> bool {
     );
     context.out.labelled(Tone::Warning, "warn  ", &text);
     true
+}
+
+/// How long the primary may take to put a release on record.
+const RELEASED: Duration = Duration::from_secs(15);
+
+/// Under `sync=on`, commits would wait for a standby that they need until `sync_timeout` has passed.
+pub(super) fn release_if_needed(
+    context: &Context,
+    now: &Overview,
+    node: &NodeName,
+    wait: Duration,
+) -> Result<(), Error> {
+    let Some(primary) = now.leader().map(|primary| &primary.name) else { return Ok(()) };
+    match commits::without(now, primary, std::slice::from_ref(node)) {
+        Commits::FewerCopies { .. } if now.holds_commits(node) => {}
+        Commits::Wait(_) => {
+            context.out.labelled(Tone::Warning, "warn  ", &format!("commits wait until {node} is back"));
+            return Ok(());
+        }
+        Commits::FewerCopies { .. } | Commits::Asynchronous | Commits::GoOn => return Ok(()),
+    }
+    context.out.step(&format!("asking {primary} to let commits go on without {node} meanwhile"));
+    order(context, primary, NodeTask::Release(node.clone()), wait)?;
+    course::wait_for(RELEASED, || Ok(!context.again()?.glance()?.holds_commits(node)));
+    settled(context).map(drop)
 }

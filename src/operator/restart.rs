@@ -21,7 +21,6 @@ use crate::policy::change::comeback::{self, Comeback};
 use crate::policy::change::cure::{Cure, has_successor};
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::findings::gate::{self, Operation};
-use crate::policy::overview::commits::{self, Commits};
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{About, NodeName, NodeTask, Role, listed, span};
@@ -219,7 +218,7 @@ fn take(
     context.out.step(&format!("restarting {node} {}", how(*manner)));
     let held = match manner {
         Manner::Standby | Manner::StandbyAfterPrimary => {
-            release_if_needed(context, before, node, wait)?;
+            change::release_if_needed(context, &look_as(context, before)?, node, wait)?;
             change::order(context, node, NodeTask::Restart, wait)?;
             await_return(context, before, node, wait)?;
             None
@@ -229,24 +228,6 @@ fn take(
     };
     context.out.step(&format!("{node} is back"));
     Ok(held)
-}
-
-/// Under `sync=on`, commits would wait for a standby that they need until `sync_timeout` has passed.
-fn release_if_needed(context: &Context, before: &Overview, node: &NodeName, wait: Duration) -> Result<(), Error> {
-    let now = look_as(context, before)?;
-    let Some(primary) = now.leader().map(|primary| &primary.name) else { return Ok(()) };
-    match commits::without(&now, primary, std::slice::from_ref(node)) {
-        Commits::FewerCopies { .. } if now.holds_commits(node) => {}
-        Commits::Wait(_) => {
-            context.out.labelled(Tone::Warning, "warn  ", &format!("commits wait until {node} is back"));
-            return Ok(());
-        }
-        Commits::FewerCopies { .. } | Commits::Asynchronous | Commits::GoOn => return Ok(()),
-    }
-    context.out.step(&format!("asking {primary} to let commits go on without {node} meanwhile"));
-    change::order(context, primary, NodeTask::Release(node.clone()), wait)?;
-    course::wait_for(REPORTED, || Ok(!context.again()?.glance()?.holds_commits(node)));
-    change::settled(context).map(drop)
 }
 
 fn in_place(

@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::absence::{Examined, Handover, Resources};
+use super::change;
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
@@ -128,6 +129,10 @@ fn get_ready(options: &Options, arguments: &Arguments, was_primary: bool) -> Res
 /// A drill that fails takes the date of an earlier one away. One that was only not watched to its end does not.
 fn fence(ready: &Resources, wait: Duration) -> Result<Times, Error> {
     let (context, situation, node) = (&ready.named.context, &situation(ready)?, ready.node());
+    // After the situation is noted, in which the node still counts for commits.
+    for Examined { context, facts, .. } in ready.all().filter(|it| !it.absence().is_primary()) {
+        change::release_if_needed(context, &facts.overview, node, SWITCHOVER)?;
+    }
     let outcome = watch::fence(context, situation, node, wait);
     let today = Moment::from(now()).plain();
     let noted = match &outcome {
