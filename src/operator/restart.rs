@@ -265,16 +265,18 @@ fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Dur
     let began = Instant::now();
     let first = look_as(context, before).map_err(|error| Exit::Attention.because(error.message))?;
     let end = first.server(primary).map(|server| server.position.end);
-    let mut found = Comeback::Awaited("could not be seen");
+    let (mut found, mut hindrance) = (Comeback::Awaited("could not be seen"), None);
     course::follow(wait, || {
-        found = comeback::of(before, &look(context)?, node, end);
-        Ok(!matches!(found, Comeback::Awaited(_)))
+        let now = look(context)?;
+        (found, hindrance) = (comeback::of(before, &now, node, end), context.findings(&now).hindrance(node));
+        Ok(hindrance.is_some() || !matches!(found, Comeback::Awaited(_)))
     });
     match found {
         Comeback::Done => Ok(()),
-        Comeback::Awaited(lack) => {
-            Err(Exit::UnderWay.because(format!("{node} {lack} after {}", span(began.elapsed()))))
-        }
+        Comeback::Awaited(lack) => Err(match hindrance {
+            Some(why) => Exit::Attention.because(format!("{node} {lack}: {why}")),
+            None => Exit::UnderWay.because(format!("{node} {lack} after {}", span(began.elapsed()))),
+        }),
         Comeback::Prevented(why) => Err(Exit::Attention.because(format!("{node} {why}"))),
     }
 }

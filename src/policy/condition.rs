@@ -97,6 +97,8 @@ pub struct Replay<'a> {
 pub(crate) enum Interruption {
     NoConninfo,
     MalformedConninfo,
+    /// The startup process starts a WAL receiver only when it has replayed all that it has.
+    HeldBack,
     /// In the words of its WAL receiver.
     Logged(String),
     /// With the host in `primary_conninfo`, if the agent may see that.
@@ -126,6 +128,14 @@ impl Condition {
     /// A standby that does not stream.
     pub(crate) fn interrupted(interruption: &Interruption) -> Self {
         let reason = match interruption {
+            Interruption::HeldBack => {
+                let reason =
+                    "a query or recovery_min_apply_delay holds its replay back, and it connects only after that";
+                return Self::degraded_standby(
+                    InstanceState::from(Activity::NotStreaming).with(Remark::HeldBack),
+                    reason,
+                );
+            }
             Interruption::NoConninfo => "its primary_conninfo is empty".to_owned(),
             Interruption::MalformedConninfo => "its primary_conninfo cannot be parsed".to_owned(),
             Interruption::Logged(words) => format!("its WAL receiver fails: {words}"),

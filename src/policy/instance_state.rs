@@ -92,6 +92,8 @@ pub(crate) enum Remark {
     WithoutArchive,
     WaitsCancelled,
     OneZone,
+    /// A delay or a query keeps replay from reaching the end of its WAL, before which a standby does not connect.
+    HeldBack,
 }
 
 /// The activities that have no value in their words.
@@ -265,13 +267,14 @@ impl Activity {
 }
 
 impl Remark {
-    const ALL: [Self; 3] = [Self::WithoutArchive, Self::WaitsCancelled, Self::OneZone];
+    const ALL: [Self; 4] = [Self::WithoutArchive, Self::WaitsCancelled, Self::OneZone, Self::HeldBack];
 
     fn words(self) -> &'static str {
         match self {
             Self::WithoutArchive => "without its archive",
             Self::WaitsCancelled => "waits cancelled",
             Self::OneZone => "one zone",
+            Self::HeldBack => "held back",
         }
     }
 }
@@ -311,6 +314,10 @@ impl InstanceState {
         self.words = format!("{}{SEPARATOR}{}", self.words, remark.words());
         self.remarks.push(remark);
         self
+    }
+
+    pub(crate) fn is_held_back(&self) -> bool {
+        self.remarks.contains(&Remark::HeldBack)
     }
 
     /// Another activity with the same remarks, a newer agent's included.

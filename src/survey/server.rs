@@ -5,10 +5,12 @@ use std::time::Duration;
 use super::node::{Fact, Node, Unknown};
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, progress};
+use crate::instance::server::replay::Startup;
 use crate::instance::server::{loaded, observe, replay, upstream};
 use crate::instance::{Following, Instance, Session, Watch};
 use crate::policy::condition::{Condition, Interruption, Replay};
 use crate::policy::lifecycle::monitor::{Answer, answer};
+use crate::policy::standby_health::Hold;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, Failure, Role, State};
 
@@ -96,6 +98,10 @@ pub(crate) fn interruption_of_stream(instance: &Instance, session: &Session, dea
         },
         None => None,
     };
+    let is_held = matches!(replay::startup(session, deadline), Ok(Startup::Held(Hold::Delay | Hold::Query)));
+    if is_held || replay::replay_waits_for_clients(instance) {
+        return Interruption::HeldBack;
+    }
     match launch::receivers_last_words(instance, deadline) {
         Some(words) => Interruption::Logged(words),
         None => Interruption::Unexplained { host: conninfo.and_then(|it| it.get("host").map(str::to_owned)) },

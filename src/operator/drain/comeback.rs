@@ -118,19 +118,26 @@ fn await_until(
     lack: impl Fn(&Resources) -> Option<String>,
 ) -> Result<Resources, Error> {
     let (mut reached, mut last, mut told) = (None, "the cluster does not answer".to_owned(), Vec::new());
+    let mut hindrance = None;
     course::follow(end.remaining(), || {
         let now = Resources::look(options, &arguments.node)?;
         let Some(why) = lack(&now) else {
             reached = Some(now);
             return Ok(true);
         };
+        // Standby mode lasts while the node is awaited.
+        let is_there = now.named.member.presence == Presence::Online;
+        hindrance = now.all().find_map(|it| it.findings.hindrance(now.node())).filter(|_| is_there);
         let kind = why.replace(|c: char| c.is_ascii_digit() || c == '.', "");
         if !told.contains(&kind) {
             now.named.context.out.step(&format!("waiting: {why}"));
             told.push(kind);
         }
         last = why;
-        Ok(false)
+        Ok(hindrance.is_some())
     });
+    if let (None, Some(why)) = (&reached, hindrance) {
+        return Err(Exit::Attention.because(format!("{why}; see pgbaton status, and repeat the command")));
+    }
     reached.ok_or_else(|| Exit::UnderWay.because(format!("{last}; see pgbaton status, and repeat the command")))
 }

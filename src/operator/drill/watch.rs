@@ -64,6 +64,8 @@ impl Times {
 }
 
 struct Watch<'a> {
+    /// Why the node, once it has booted, will not follow by itself.
+    hindrance: Option<String>,
     context: &'a Context,
     before: &'a Situation,
     node: &'a NodeName,
@@ -86,7 +88,8 @@ pub(super) fn address(situation: &Situation, node: &NodeName) -> Result<SocketAd
 pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait: Duration) -> Result<Times, Error> {
     let silence = Silence::await_of(address(before, node)?);
     context.out.step(&format!("have Pacemaker fence {node}; if this terminal dies now, the device has hit this node"));
-    let mut watch = Watch { context, before, node, silence, ordered: Instant::now(), times: Times::default() };
+    let mut watch =
+        Watch { hindrance: None, context, before, node, silence, ordered: Instant::now(), times: Times::default() };
     match drills::fence(&context.snapshot.cib, node) {
         Ok(()) => watch.reach(Mark::Fenced),
         Err(_) if course::is_interrupted() => return Err(watch.unfinished("may have been fenced")),
@@ -114,6 +117,7 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
         course::follow(wait, || {
             progress = watch.look()?;
             let awaited = match progress {
+                Progress::Booted if watch.hindrance.is_some() => return Ok(true),
                 Progress::Away => "to boot and start Pacemaker",
                 Progress::Booted => "to stream, and to count for a failover and for commits",
                 Progress::Counts | Progress::StillRuns | Progress::OthersHit(_) => return Ok(true),
@@ -161,6 +165,7 @@ impl Watch<'_> {
         let progress = self.before.progress(self.node, (&overview, &boots), answers_for);
         if matches!(progress, Progress::Booted | Progress::Counts) {
             self.reach(Mark::Returned);
+            self.hindrance = context.findings(&overview).hindrance(self.node);
         }
         Ok(progress)
     }
@@ -170,7 +175,10 @@ impl Watch<'_> {
         let still_runs = format!("Pacemaker takes {node} for dead, so reset it by hand now");
         match progress {
             Progress::Counts => self.reach(Mark::Counts),
-            Progress::Booted => return Err(self.unfinished("has booted, but does not count yet")),
+            Progress::Booted => {
+                let why = self.hindrance.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+                return Err(self.unfinished(&format!("has booted, but does not count yet{why}")));
+            }
             Progress::Away => {
                 return Err(self.unfinished("has not returned; it must boot and start Pacemaker by itself"));
             }

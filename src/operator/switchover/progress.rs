@@ -196,7 +196,8 @@ impl Run<'_> {
                 if seen.status.member(from.as_str()).is_some_and(|old| seen.streams(old)) {
                     self.tell(format!("{from} streams from {to}"));
                 }
-                match awaited_of_standbys(&self.plan.before, &seen, to) {
+                let hindered = self.hindered(&now, &seen)?;
+                match awaited_of_standbys(&self.plan.before, &seen, to, &hindered) {
                     Some(what) => awaited = what,
                     None => return Ok(self.outage(&now)),
                 }
@@ -206,6 +207,21 @@ impl Run<'_> {
             }
             self.pause(&format!("{awaited}; {to} is the primary"))?;
         }
+    }
+
+    /// Tells of the standbys that will not follow by themselves. For the former primary that is the switchover's failure.
+    fn hindered(&mut self, now: &Context, seen: &Overview) -> Result<Vec<NodeName>, Error> {
+        let (Plan { from, to, before, .. }, findings) = (self.plan, now.findings(seen));
+        let mut hindered = Vec::new();
+        for member in before.status.members.iter().filter(|it| it.name != *to && it.role.is_some()) {
+            let Some(why) = findings.hindrance(&member.name) else { continue };
+            if member.name == *from {
+                return Err(Exit::Attention.because(format!("{to} was promoted, but {why}; see pgbaton status")));
+            }
+            self.tell(format!("not waiting for {}: {why}", member.name));
+            hindered.push(member.name.clone());
+        }
+        Ok(hindered)
     }
 
     /// The primary adds the wait for the address to the promotion history only with its next monitor.

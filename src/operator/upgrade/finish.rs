@@ -8,7 +8,6 @@ use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::{database, pg_upgrade};
 use crate::operator::course;
 use crate::operator::error::{Error, Exit};
-use crate::policy::change::comeback::is_kept_down;
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
 use crate::types::{NodeName, PSQL_OPTIONS, as_user, joined};
@@ -108,8 +107,11 @@ fn await_standbys(run: &Run<'_>) -> Result<(), Error> {
             run.context.out.step(&format!("waiting for {} to stream", joined(&now, ", ")));
         }
         left = now;
-        let status = run.context.again()?.glance()?.status;
-        Ok(left.iter().all(|node| status.member(node.as_str()).is_none_or(is_kept_down)))
+        let context = run.context.again()?;
+        let findings = context.findings(&context.glance()?);
+        let hindrances: Option<Vec<_>> = left.iter().map(|node| findings.hindrance(node)).collect();
+        hindrances.iter().flatten().for_each(|why| run.context.out.step(&format!("not waiting: {why}")));
+        Ok(hindrances.is_some())
     });
     if has_ended && left.is_empty() {
         return Ok(());

@@ -27,12 +27,8 @@ pub(crate) fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option
     let reached = server.map(|it| it.replayed.filter(|_| !is_delayed).unwrap_or(it.position.end));
     let is_behind = reached.is_some() && reached < end;
     let has_score = |member: &Member| member.score.is_some_and(Score::allows_promotion);
-    if is_kept_down(member) {
-        Comeback::Prevented("is banned, or in standby mode")
-    } else if now.leader().zip(before.leader()).is_some_and(|(new, old)| new.name != old.name) {
+    if now.leader().zip(before.leader()).is_some_and(|(new, old)| new.name != old.name) {
         Comeback::Prevented("has lost its primary meanwhile")
-    } else if is_behind && !is_delayed && now.is_paused(member) {
-        Comeback::Prevented("has paused its replay")
     } else if !now.streams(member) {
         Comeback::Awaited("does not stream")
     } else if is_behind {
@@ -44,11 +40,6 @@ pub(crate) fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option
     } else {
         Comeback::Done
     }
-}
-
-/// Whether an administrator keeps Pacemaker from starting the node's instance.
-pub(crate) fn is_kept_down(member: &Member) -> bool {
-    member.role.is_none() && (member.in_standby_mode || member.banned_by.is_some())
 }
 
 /// Whether the record of synchronous commits has lost this node, and will get it back. The record follows an exclusion,
@@ -87,11 +78,9 @@ mod tests {
             (&[sync, dropped, excluded], Done),
             (&[], Done),
             (&[behind], Awaited("has not caught up")),
-            (&[behind, |it| server(it, 1).is_paused = true], Prevented("has paused its replay")),
             (&[no_score], Awaited("has no promotion score")),
             (&[no_score, behind, |it| server(it, 1).delay = Some("1h".to_owned())], Done),
             (&[|it| stop(it, 1).score = None], Awaited("does not stream")),
-            (&[|it| stop(it, 1).in_standby_mode = true], Prevented("is banned, or in standby mode")),
             (&[|it| stop(it, 1).presence = Presence::Offline], Prevented("has left the cluster")),
         ];
         let before = changed(&[sync, two_of_three]);

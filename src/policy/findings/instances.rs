@@ -168,6 +168,30 @@ pub(super) fn paused_replay(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+/// A standby connects to a new primary only when it has replayed all that it has.
+pub(super) fn held_replay(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let overview = &facts.overview;
+    let primary = overview.leader().and_then(|primary| overview.server(&primary.name));
+    for member @ Member { name, .. } in online(facts) {
+        let is_delayed_before_fork = overview
+            .server(name)
+            .zip(primary)
+            .is_some_and(|(own, primary)| own.delay.is_some() && own.position.timeline != primary.position.timeline);
+        let is_shown = member.instance_state().is_some_and(|state| state.is_held_back()) && !streams(facts, member);
+        if is_delayed_before_fork || is_shown {
+            sheet.normal(format!("a query or a delay holds replay back on {name}")).about(name);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn given_up(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for Member { name, .. } in online(facts).filter(|it| it.is_given_up && it.role.is_none()) {
+        sheet.normal(format!("{name} has failed too often to be started again")).about(name);
+    }
+    Ok(())
+}
+
 pub(super) fn stream(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     let Some(upstream) = upstream(facts) else { return only_if(false) };

@@ -8,6 +8,7 @@
 //! | [`views::Findings::issues`] | the warnings and errors about the running cluster | `status`, `--nagios`, `metrics` |
 //! | [`views::Findings::checks`] | those, and all about the setup, by check | `doctor` |
 //! | [`gate::permit`] | the first finding that forbids a step of an operation | every command that changes something |
+//! | [`views::Findings::hindrance`] | the first finding that keeps a standby from following by itself | every command that waits for one |
 //!
 //! The rules about the setup are in [`crate::policy::doctor`].
 

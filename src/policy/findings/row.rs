@@ -19,6 +19,8 @@ pub(crate) struct Row {
     pub(crate) forbids: &'static [Step],
     /// Whether `--ignore` lets a command take those steps all the same. That may cost an outage, but never data.
     pub(crate) may_be_ignored: bool,
+    /// Whether its findings keep a standby from following until somebody acts, so that no command waits for that.
+    pub(crate) lasts: bool,
     pub(crate) precedence: Precedence,
     pub(crate) applies: Applies,
 }
@@ -97,7 +99,17 @@ pub(super) const fn check(id: &'static str, wanted: &'static str) -> Check {
 /// A row that is shown only when it forbids something.
 pub(super) const fn obstacle(id: &'static str, rule: Rule) -> Row {
     let (precedence, applies) = (Precedence::Plain, Applies::Always);
-    Row { id, rule, is_issue: false, check: None, forbids: &[], may_be_ignored: false, precedence, applies }
+    Row {
+        id,
+        rule,
+        is_issue: false,
+        check: None,
+        forbids: &[],
+        may_be_ignored: false,
+        lasts: false,
+        precedence,
+        applies,
+    }
 }
 
 /// A row about the running cluster, for both `status` and `doctor`.
@@ -136,6 +148,10 @@ impl Row {
 
     pub(super) const fn unless_ignored(self) -> Row {
         Row { may_be_ignored: true, ..self }
+    }
+
+    pub(super) const fn lasting(self) -> Row {
+        Row { lasts: true, ..self }
     }
 
     pub(super) const fn with(self, precedence: Precedence) -> Row {

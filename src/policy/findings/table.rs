@@ -74,6 +74,7 @@ pub(crate) static TABLE: &[Row] = &[
         GiveUp,
     ]),
     issue_under(SUCCESSOR, "node-drained", cluster::drained_node)
+        .lasting()
         .with(FirstOfNode)
         .forbids(&[TakeOver, Restart, Clone, Change, Restore, Stay, StandIn]),
     issue_under(SUCCESSOR, "node-drained", cluster::unfinished_drain).forbids(&[TakeOver, Stay]),
@@ -87,6 +88,7 @@ pub(crate) static TABLE: &[Row] = &[
     ]),
     obstacle("node-pending", cluster::pending_nodes).forbids(&[Stop, GiveUp]),
     issue_under(SUCCESSOR, "node-standby", cluster::nodes_in_standby_mode)
+        .lasting()
         .with(FirstOfNode)
         .forbids(&[TakeOver, Restart, Clone, Change, Restore, Leave, StandIn, Return]),
     issue_under(MAINTENANCE, "node-maintenance", maintenance::of_nodes).forbids(ANY_STEP),
@@ -110,7 +112,10 @@ pub(crate) static TABLE: &[Row] = &[
     issue("disabled", instances::restore_unknown_to_cib, "no unfinished restore, and no target-role against a primary"),
     issue_under(REACHABLE, "unreachable", access::source).with(FirstOfNode),
     issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
-    obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
+    obstacle("banned", leftovers::bans)
+        .lasting()
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
     issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),
     issue("unfinished-change", leftovers::request, "nothing left of a request to a node"),
@@ -127,8 +132,8 @@ pub(crate) static TABLE: &[Row] = &[
     issue("no-connections", access::connections, "a free connection on the primary"),
     issue("read-only", access::read_only, "a primary whose transactions may write"),
     obstacle("starting", instances::returning_primary).with(FirstOfNode),
-    issue("disk-full", instances::full_disk, "no instance that has run out of space").with(FirstOfNode),
-    issue("needs-clone", instances::need_of_clone, "no standby that needs a new copy").with(FirstOfNode),
+    issue("disk-full", instances::full_disk, "no instance that has run out of space").lasting().with(FirstOfNode),
+    issue("needs-clone", instances::need_of_clone, "no standby that needs a new copy").lasting().with(FirstOfNode),
     issue("rejoining", instances::rejoin, "no unfinished rewind or clone").with(FirstOfNode),
     obstacle("rebuilding", instances::rebuild).forbids(&[Clone]),
     issue("degraded", instances::hidden_trouble, "no trouble that only an agent sees").with(FirstOfNode),
@@ -145,8 +150,10 @@ pub(crate) static TABLE: &[Row] = &[
         .forbids(&[TakeOver, Restart, Change, StandIn]),
     obstacle("login-refused", successors::refused_login).forbids(&[TakeOver]).unless_ignored(),
     issue("replay-paused", instances::paused_replay, "no paused replay")
+        .lasting()
         .with(FirstOfNode)
         .forbids(&[TakeOver, StandIn]),
+    obstacle("not-streaming", instances::held_replay).lasting(),
     issue("not-streaming", instances::stream, "standbys that stream").with(FirstOfNode).forbids(&[TakeOver, StandIn]),
     issue("behind", instances::behind, "standbys that keep up in receiving")
         .with(FirstOfNode)
@@ -157,6 +164,7 @@ pub(crate) static TABLE: &[Row] = &[
         .forbids(&[TakeOver])
         .unless_ignored(),
     issue("no-score", instances::score, "a promotion score on every standby").with(FirstOfNode).forbids(&[TakeOver]),
+    obstacle("failed-action", instances::given_up).lasting(),
     issue_under(FAILED_ACTIONS, "failed-action", instances::failures).forbids(&[TakeOver]),
     // What clients get, now and after a failure.
     brief_issue("site-address", sites::standby_leader).only(WithTwoSites),

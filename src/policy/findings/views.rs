@@ -6,6 +6,7 @@ use super::facts::Facts;
 use super::row::{Applies, Check, Precedence, Row};
 use super::sheet::{Finding, Grade, Sheet, Skip};
 use super::table::TABLE;
+use crate::types::NodeName;
 
 /// What the rules have found, in the order of the table.
 #[derive(Debug)]
@@ -136,6 +137,12 @@ impl Findings {
             }
         }
         report
+    }
+
+    /// Why this node's standby will not follow by itself. Every command that waits for a standby ends on that.
+    pub(crate) fn hindrance(&self, node: &NodeName) -> Option<String> {
+        let found = self.all.iter().find(|found| found.row.lasts && found.finding.nodes().contains(node))?;
+        Some(format!("{} [{}]", found.finding.cause, found.row.id))
     }
 
     pub(crate) fn all(&self) -> impl Iterator<Item = &Found> {

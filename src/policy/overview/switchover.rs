@@ -142,14 +142,19 @@ pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> 
 
 /// What the cluster still lacks of the strength that it had before: each standby of then, and the old primary, has to
 /// stream, and to count for a failover and for commits as it did. Then the next command finds what this one has found.
-pub(crate) fn awaited_of_standbys(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
+/// The `hindered` ones will not come by themselves.
+pub(crate) fn awaited_of_standbys(
+    before: &Overview,
+    now: &Overview,
+    to: &NodeName,
+    hindered: &[NodeName],
+) -> Option<String> {
     let from = &before.leader()?.name;
     let is_candidate = |member: &Member| member.score.is_some_and(Score::allows_promotion);
     for was in before.status.members.iter().filter(|it| it.name != *to && (it.name == *from || before.streams(it))) {
         let node = &was.name;
         let is_delayed = [before, now].iter().any(|it| it.server(node).is_some_and(|server| server.delay.is_some()));
-        // Such a standby connects again only when it has replayed all that it has.
-        if node != from && (is_delayed || before.is_paused(was)) {
+        if hindered.contains(node) {
             continue;
         }
         let Some(member) = now.status.member(node.as_str()).filter(|member| follows(before, now, member, to)) else {
@@ -189,6 +194,7 @@ fn follows(before: &Overview, now: &Overview, standby: &Member, to: &NodeName) -
 mod tests {
     use super::*;
     use crate::policy::findings::facts::Facts;
+    use crate::policy::findings::views::Findings;
     use crate::policy::overview::definition::Move;
     use crate::policy::overview::facts::Silence;
     use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
@@ -313,7 +319,10 @@ mod tests {
         let awaited = |before: Change, after: Change| {
             let (before, now) =
                 (changed(&[sync, two_of_three, before]), changed(&[sync, two_of_three, swapped, after]));
-            awaited_of_standbys(&before, &now, &node("srv2")).unwrap_or_default()
+            let findings = Findings::of(&Facts::of(now.clone(), String::new()));
+            let hindered: Vec<_> =
+                ["srv1", "srv3"].map(node).into_iter().filter(|it| findings.hindrance(it).is_some()).collect();
+            awaited_of_standbys(&before, &now, &node("srv2"), &hindered).unwrap_or_default()
         };
         assert_eq!(awaited(|_| (), |_| ()), "");
         assert_eq!(awaited(|_| (), shut_out), "srv3 to stream from srv2");
@@ -323,8 +332,17 @@ mod tests {
         assert_eq!([awaited(|_| (), unasked), awaited(unasked, unasked)], ["srv3 to stream from srv2", ""]);
         let one_sender: Change = |it| server(it, 1).senders = vec![("srv1".into(), "quorum".into())];
         assert_eq!(awaited(|_| (), one_sender), "srv3 to be a synchronous standby");
-        assert_eq!(awaited(|it| server(it, 2).delay = Some("1h".into()), shut_out), "");
-        assert_eq!(awaited(|it| server(it, 2).is_paused = true, shut_out), "");
+        let delayed: Change = |it| {
+            server(it, 2).delay = Some("1h".into());
+            server(it, 2).position.timeline.0 -= 1;
+        };
+        assert_eq!(awaited(|_| (), delayed), "");
+        assert_eq!(awaited(|_| (), |it| (server(it, 2).is_paused, server(it, 2).streams) = (true, Some(false))), "");
+        let held_back: Change = |it| {
+            server(it, 2).streams = Some(false);
+            it.status.members[2].state = Some("not streaming, held back".to_owned());
+        };
+        assert_eq!(awaited(|_| (), held_back), "");
         assert_eq!(awaited(|_| (), |it| it.status.members[0].score = None), "srv1 to get a promotion score");
         assert_eq!(awaited(|_| (), alone), "srv1 to be a synchronous standby");
     }
