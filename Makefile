@@ -101,6 +101,7 @@ install-packaged: install
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR) $(DOCUMENTS) $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs docs/*
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/examples packaging/examples/*
+	chmod 0755 $(DOC_DIR)/examples/*.sh
 	$(INSTALL) -D -m 0755 -t $(DOC_DIR)/pcs-examples pcs-examples/*
 
 IN_ROOT = packaging/release/in-root
