@@ -163,7 +163,9 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
             runner
                 .warn("the server lacks wal_log_hints, and could not be rewound after a failover; run pgbaton restart");
         }
-        Ok(format!("The cluster runs, and clients connect to {hosts}. Next, on every node: pgbaton doctor"))
+        Ok(format!(
+            "The cluster runs, and clients connect to {hosts}. Next: pgbaton hba add to admit them, and on every node: pgbaton doctor"
+        ))
     })
 }
 
