@@ -3,7 +3,12 @@
 use super::bounded;
 use crate::policy::doctor::facts::{Corosync, Known};
 use crate::policy::overview::definition::Pairs;
+use crate::policy::overview::votes::{QuorumDevice, Votes};
+use crate::policy::setup::corosync::has_device;
 use crate::sys::{Deadline, Program};
+use crate::types::NodeName;
+
+pub(crate) const CONFIGURATION: &str = "/etc/corosync/corosync.conf";
 
 /// Asks the daemon.
 ///
@@ -18,6 +23,44 @@ pub fn read(deadline: Deadline) -> Known<Corosync> {
     Ok(Corosync { keys, statistics: map(&["-m", "stats"], deadline), device_votes })
 }
 
+/// The device in this node's configuration, whether Corosync runs or not.
+pub(crate) fn quorum_device() -> Option<QuorumDevice> {
+    let file = std::fs::read_to_string(CONFIGURATION).ok().filter(|file| has_device(file))?;
+    let host = file.lines().find_map(|line| line.trim().strip_prefix("host:")?.trim().parse().ok());
+    Some(QuorumDevice { host })
+}
+
+/// `None` if Corosync does not tell, as to anybody but root.
+pub(crate) fn votes(here: &NodeName, deadline: Deadline) -> Option<Votes> {
+    let status = Program::new("corosync-quorumtool").arg("-s").output(bounded(deadline)).ok()?;
+    votes_in(&status.stdout, here)
+}
+
+/// The table of members has a column for the device only if this node's client runs. It has `NR` for a node without one,
+/// and otherwise flags like `A,V,NMW`, in which `NV` means no vote (corosync-quorumtool.c).
+fn votes_in(status: &str, here: &NodeName) -> Option<Votes> {
+    let field = |label| status.lines().find_map(|line| line.strip_prefix(label));
+    let number = |label| field(label)?.split_whitespace().next()?.parse::<usize>().ok();
+    let (present, flags) = (number("Total votes:")?, field("Flags:")?);
+    let has_flag = |flag| flags.split_whitespace().any(|it| it == flag);
+    let missing = number("Quorum:")?.saturating_sub(present);
+    let waits_for_all = has_flag("WaitForAll") && !has_flag("Quorate") && missing == 0;
+    let mut votes = Votes { present, missing, waits_for_all, ..Votes::default() };
+    if !has_flag("Qdevice") {
+        votes.without_client.push(here.clone());
+        return Some(votes);
+    }
+    for line in status.split_once("Membership information")?.1.lines() {
+        let [_, _, device, name, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else { continue };
+        if device == "NR" {
+            votes.without_client.extend(name.parse());
+        } else if device.split(',').any(|flag| flag == "NV" || flag == "NA") {
+            votes.without_vote.extend(name.parse());
+        }
+    }
+    Some(votes)
+}
+
 /// The lines are like `totem.token (u32) = 3000`. Corosync 2 has only the default map, and no option to name it.
 fn map(options: &[&str], deadline: Deadline) -> Known<Pairs> {
     let text = Program::new("corosync-cmapctl").args(options).run(bounded(deadline));
@@ -30,4 +73,25 @@ fn map(options: &[&str], deadline: Deadline) -> Known<Pairs> {
 fn device_votes(status: &str) -> Option<bool> {
     let mut members = status.split_once("Membership information")?.1.lines().map(str::split_whitespace);
     Some(members.any(|mut words| words.next() == Some("0") && words.next() != Some("0")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_devices_vote_is_read_for_each_node() {
+        let node = |name: &str| name.parse::<NodeName>().unwrap();
+        let read = |flags: &str, members: &str| {
+            let status = format!(
+                "Total votes: 1\nQuorum: 2 Activity blocked\nFlags: {flags}\nMembership information\n{members}"
+            );
+            votes_in(&status, &node("srv1")).unwrap()
+        };
+        let whole = read("Qdevice", " 1 1 A,V,NMW srv1 (local)\n 0 1 Qdevice");
+        assert!(whole.has_vote_of_device() && whole.missing == 1 && !whole.waits_for_all);
+        let broken = read("Qdevice", " 1 1 A,NV,NMW srv1 (local)\n 2 1 NR srv2\n 0 0 Qdevice (votes 1)");
+        assert_eq!((broken.without_vote, broken.without_client), (vec![node("srv1")], vec![node("srv2")]));
+        assert_eq!(read("", " 1 1 srv1 (local)").without_client, [node("srv1")]);
+    }
 }

@@ -16,6 +16,7 @@ pub mod corosync;
 pub(crate) mod decisions;
 pub(crate) mod drain;
 pub(crate) mod drills;
+pub(crate) mod fencer;
 pub mod formats;
 pub mod heartbeats;
 pub(crate) mod held;

@@ -205,7 +205,7 @@ fn silence(overview: &Overview, member: &Member) -> Silence {
 /// Where `systemctl enable` and `mask` put their links.
 const UNITS: &str = "/etc/systemd/system";
 
-const PROPERTIES: &str = "--property=MemoryMax,MemoryHigh,MemoryLimit,OOMPolicy";
+const PROPERTIES: &str = "--property=MemoryMax,MemoryHigh,MemoryLimit,OOMPolicy,Wants";
 
 /// What systemd does with this node's units.
 pub(crate) fn units(overview: &Overview, deadline: Deadline) -> Known<Systemd> {

@@ -8,6 +8,7 @@
 //! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Instant;
 
 use super::node::{Node, ONE_LOOK};
@@ -16,6 +17,8 @@ use super::{access, configuration, doctor, next_start, overview, pgbouncer, repl
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, zones};
+use crate::cluster::{corosync, fencer};
+use crate::instance::files::entry;
 use crate::instance::server::connect;
 use crate::policy::address;
 use crate::policy::condition::Reasons;
@@ -23,6 +26,7 @@ use crate::policy::findings::facts::{Facts, HeldClients, UnfinishedChange};
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Source};
+use crate::policy::overview::pacemaker::Presence;
 use crate::policy::overview::unreachable;
 use crate::policy::reachability::Reachability;
 use crate::sys::{Background, Deadline, concurrently};
@@ -87,11 +91,32 @@ pub(crate) fn for_status(
     facts.binds_nonlocal = facts.overview.source != Source::File && next_start::binds_nonlocal(&facts.addresses);
     facts.reachability = unreachable::current(&facts.overview, reachability);
     facts.closed = access::closed_addresses(&facts);
+    add_this_machine(&mut facts, share(5));
     let of_servers =
         || concurrently(|| access::silent_ports(&facts, deadline), || access::admission(&facts.overview, share(5)));
     ((facts.silent_ports, facts.admission), facts.forewarnings) =
         concurrently(of_servers, || warnings::gather(&snapshot.cib, &facts.overview, deadline));
     Ok(facts)
+}
+
+/// A healthy cluster without a quorum device runs no program for this.
+fn add_this_machine(facts: &mut Facts, deadline: Deadline) {
+    let (overview, status) = (&facts.overview, &facts.overview.status);
+    if overview.source == Source::File {
+        return;
+    }
+    facts.quorum_device = corosync::quorum_device();
+    let Some(here) = overview.here.as_ref().filter(|_| overview.source == Source::Live) else { return };
+    if facts.quorum_device.is_some() || !status.has_quorum {
+        facts.votes = corosync::votes(here, deadline);
+    }
+    for member in status.members.iter().filter(|it| it.presence == Presence::Unclean && status.has_quorum) {
+        facts.failed_fencings.extend(fencer::failures(&member.name, deadline).map(|it| (member.name.clone(), it)));
+    }
+    let is_down = status.member(here.as_str()).is_some_and(|it| it.role.is_none() || it.has_failed);
+    if is_down && Path::new(entry::ENTRY).ancestors().nth(2).is_some_and(Path::is_dir) && !entry::is_usable() {
+        facts.cure_for_entry = std::env::current_exe().ok().map(|path| entry::command_for(&path.to_string_lossy()));
+    }
 }
 
 /// What a command knows that makes another node the primary.

@@ -4,6 +4,7 @@ pub mod as_owner;
 pub mod auto_conf;
 pub mod control;
 pub mod data_directory;
+pub(crate) mod entry;
 pub(crate) mod hba_check;
 pub mod io;
 pub(crate) mod keep_size;

@@ -16,7 +16,7 @@ use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::Tone;
 use super::site;
-use crate::cluster::{reports, zones};
+use crate::cluster::{corosync, reports, zones};
 use crate::instance::{Following, Instance, Receiver, Sending};
 use crate::policy::lag::ReplayLags;
 use crate::survey::monitoring::{Readings, metrics_with_lags};
@@ -74,8 +74,20 @@ fn collect(options: &Options, file: Option<&Path>) -> Result<(Context, Vec<Sampl
         samples.append(&mut of_standbys(sending, &lags, &nodes.collect::<Vec<_>>()));
         samples.extend(of_zones(&context));
     }
+    samples.extend(of_quorum_device(&context));
     samples.extend(of_warnings);
     Ok((context, samples))
+}
+
+fn of_quorum_device(context: &Context) -> Option<Sample> {
+    corosync::quorum_device()?;
+    let votes = corosync::votes(context.snapshot.here.as_ref()?, context.options.deadline(3))?;
+    Some(Sample {
+        name: "quorum_device_votes",
+        help: "Whether the quorum device gives its vote to all nodes.",
+        labels: Vec::new(),
+        value: votes.has_vote_of_device().into(),
+    })
 }
 
 fn of_zones(context: &Context) -> Option<Sample> {

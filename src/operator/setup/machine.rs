@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpStream, ToSocketAddrs};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,20 +10,26 @@ use super::runner::{Call, Runner, soon};
 use super::secrets;
 use crate::cluster::cib::{self, Cib};
 use crate::cluster::own_name;
+use crate::instance::files::entry;
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::corosync;
 use crate::sys::{Deadline, Pace, Program, read_text, selinux};
 use crate::types::NodeName;
 
-pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
+pub(super) const COROSYNC_CONF: &str = crate::cluster::corosync::CONFIGURATION;
 /// For each unit: the text of its drop-in, and what that is for.
-const DROP_INS: [(&str, &str, &str); 2] = [
+const DROP_INS: [(&str, &str, &str); 3] = [
     (
         "pacemaker",
-        "[Unit]\nAfter=remote-fs.target\n[Service]\nOOMPolicy=continue\n",
+        "[Unit]\nAfter=remote-fs.target\nWants=corosync-qdevice.service\n[Service]\nOOMPolicy=continue\n",
         "let Pacemaker outlive a backend that is killed for memory",
     ),
     ("corosync", include_str!("corosync.service.conf"), "let Corosync wait for SBD, if that is ever used"),
+    (
+        "corosync-qdevice",
+        "[Service]\nExecCondition=/bin/sh -c 'corosync-cmapctl quorum.device.model | grep -q .'\n",
+        "let a quorum device start with Pacemaker, if one is ever used",
+    ),
 ];
 
 /// Parses a name that becomes part of ids, connection strings and commands on other nodes.
@@ -139,9 +146,24 @@ pub(super) fn belonging() -> Result<Belonging, Error> {
 
 /// A machine that was found fit to become a node.
 pub(super) struct Machine {
+    /// This executable, if no package has given Pacemaker an entry for it.
+    executable_for_entry: Option<String>,
     pub(super) name: NodeName,
     /// That of hacluster, for pcsd, unless the machine is in a cluster already.
     password: Option<String>,
+}
+
+/// The agent runs its own executable as the system user too, and a first line `#!` allows no blank in its path.
+fn executable_for_all() -> Result<String, Error> {
+    let path = std::env::current_exe().map_err(|error| refused(format!("cannot find this executable: {error}")))?;
+    let is_open = |it: &Path| it.metadata().is_ok_and(|found| found.mode() & 0o001 != 0);
+    match path.to_str().filter(|text| !text.contains(char::is_whitespace) && path.ancestors().all(is_open)) {
+        Some(text) => Ok(text.to_owned()),
+        None => Err(refused(format!(
+            "Pacemaker and the system user could not run {}; copy it to /usr/local/bin, and run it from there",
+            path.display()
+        ))),
+    }
 }
 
 impl Machine {
@@ -160,6 +182,7 @@ impl Machine {
         check_name(&name)?;
         Ok(Machine {
             name,
+            executable_for_entry: (!entry::is_usable()).then(executable_for_all).transpose()?,
             password: (!is_member && has_program("pcs")).then(|| secrets::CLUSTER.choose()).transpose()?,
         })
     }
@@ -185,6 +208,10 @@ impl Machine {
             runner.run("set the password of hacluster", set)?;
             runner.run("let hacluster log in", Call::of("chage --expiredate -1 hacluster"))?;
             runner.run("start pcsd", Call::of("systemctl enable --now pcsd"))?;
+        }
+        if let Some(executable) = &self.executable_for_entry {
+            let install = Call::of("install -D -m 755 /dev/stdin").arg(entry::ENTRY);
+            runner.run("let Pacemaker find the agent", install.input(&entry::text_for(executable)))?;
         }
         for (unit, text, title) in DROP_INS {
             let path = format!("/etc/systemd/system/{unit}.service.d/pgbaton.conf");

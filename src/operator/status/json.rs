@@ -67,6 +67,7 @@ fn issue(issue: &Found) -> Value {
         "severity": issue.finding.grade.word(),
         "message": issue.finding.cause.as_str(),
         "command": issue.finding.command(),
+        "last_resort": issue.finding.last_resort.as_ref().map(|it| json!({"condition": it.condition, "command": it.command})),
         "run_on": issue.finding.on.as_ref().map(ToString::to_string),
     })
 }

@@ -31,6 +31,10 @@ pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
         out.labelled(tone, "! ", &format!("{} [{}]", finding.cause, row.id));
         let label = finding.on.as_ref().map_or("  next: ".to_owned(), |node| format!("  on {node}: "));
         out.command(&label, finding.command().unwrap_or_default());
+        if let Some(resort) = &finding.last_resort {
+            out.labelled(Tone::Plain, "  ", &format!("as a last resort, and only if {}:", resort.condition));
+            out.command("    ", &resort.command);
+        }
     }
     if !report.ignored.is_empty() {
         let ids: BTreeSet<_> = report.ignored.iter().map(|issue| issue.row.id).collect();

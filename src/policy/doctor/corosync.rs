@@ -79,6 +79,12 @@ pub(crate) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
              pcs quorum update wait_for_all=1",
         );
     }
+    let wants = facts.systemd.as_ref().ok().and_then(|systemd| systemd.pacemaker.as_ref().ok()?.get("Wants"));
+    if wants.is_some_and(|units| !units.contains("corosync-qdevice")) {
+        sheet
+            .note("a start of Pacemaker by systemctl leaves the quorum device's client down")
+            .cure("systemctl add-wants pacemaker.service corosync-qdevice.service");
+    }
     if !*corosync.device_votes.as_ref()? {
         sheet.error(format!(
             "the quorum device gives no vote; check corosync-qdevice here, and corosync-qnetd on {}",

@@ -12,8 +12,22 @@ use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::types::{Recorded, for_shell, listed};
 
-/// Its unit requires Corosync's.
-const START: &str = "systemctl start pacemaker";
+/// Pacemaker's unit requires Corosync's, but not the quorum device's.
+fn start(facts: &Facts) -> &'static str {
+    if facts.quorum_device.is_some() {
+        "systemctl start pacemaker corosync-qdevice"
+    } else {
+        "systemctl start pacemaker"
+    }
+}
+
+/// Only this node's file can be seen. Pacemaker reports the others as "not installed".
+pub(super) fn entry(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (Some(cure), Some(here)) = (&facts.cure_for_entry, &facts.overview.here) else { return Ok(()) };
+    let cause = format!("Pacemaker cannot run the agent on {here}: its entry under resource.d is missing or stale");
+    sheet.error(cause).on(here).cure(format!("{cure} && crm_resource --refresh --node {here}"));
+    Ok(())
+}
 
 /// From here nobody can tell whether the cluster runs on the other nodes.
 pub(super) fn down(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -33,7 +47,7 @@ pub(super) fn down(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if outsider.is_some_and(|node| facts.is_here(node)) {
         finding.see(READ_OPERATIONS);
     } else {
-        finding.cure(START);
+        finding.cure(start(facts));
     }
     Ok(())
 }
@@ -66,20 +80,6 @@ pub(super) fn two_primaries(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-/// A part without quorum fences nobody, so there the node is merely away.
-pub(super) fn unclean_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    facts.require_status()?;
-    only_if(facts.overview.status.has_quorum)?;
-    for Member { name, .. } in facts.overview.status.members.iter().filter(|it| it.presence == Presence::Unclean) {
-        sheet
-            .error(format!("{name} is lost, and nothing is recovered until it is fenced"))
-            .in_doctor(Grade::Warning)
-            .about(name)
-            .see(format!("stonith_admin --history {name} --verbose"));
-    }
-    Ok(())
-}
-
 pub(super) fn absent_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     for member in facts.overview.status.members.iter().filter(|it| it.presence != Presence::Online) {
@@ -88,7 +88,7 @@ pub(super) fn absent_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
             sheet.normal(format!("Pacemaker has no status of {name}")).about(name);
             continue;
         }
-        let start = if member.is_remote { format!("{START}_remote") } else { START.to_owned() };
+        let start = if member.is_remote { "systemctl start pacemaker_remote" } else { start(facts) };
         sheet
             .warn(format!("{name} is not in the cluster; check its power and network"))
             .about(name)
@@ -147,16 +147,6 @@ pub(super) fn nodes_in_standby_mode(facts: &Facts, sheet: &mut Sheet) -> Checked
     Ok(())
 }
 
-pub(super) fn quorum(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    facts.require_status()?;
-    if !facts.overview.status.has_quorum {
-        sheet
-            .error("this part of the cluster has no quorum; another part may have it, and a primary")
-            .see("corosync-quorumtool -s");
-    }
-    Ok(())
-}
-
 pub(super) fn no_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     only_if(facts.standby_site().is_none())?;
@@ -164,12 +154,13 @@ pub(super) fn no_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
     // Pacemaker would notice by itself if it watched that server.
     let is_dead = |it: &Member| overview.is_silent(&it.name) && overview.status.is_unwatched(it.name.as_str());
     if overview.serving().is_none_or(is_dead) {
-        let mut cause = "no promoted node is known to take writes".to_owned();
+        let finding = sheet.error("no promoted node is known to take writes");
         let is_stuck = overview.status.has_quorum && !may_end_by_itself(overview, &facts.published);
         if is_stuck && Loss::plan(overview, &facts.published, &facts.reachability, None).is_ok() {
-            cause += &format!("; if the missing data is gone for good, {} shows its price", facts.own("accept-loss"));
+            let condition = "the missing data is gone for good (it shows the price, and asks)";
+            finding.last_resort(condition, facts.own("accept-loss"));
         }
-        sheet.error(cause).see(facts.own("explain"));
+        finding.see(facts.own("explain"));
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Silence, Source};
 use crate::policy::overview::schedule::Scheduled;
+use crate::policy::overview::votes::{FailedFencing, QuorumDevice, Votes};
 use crate::policy::pgbouncer::Pause;
 use crate::policy::reachability::Reachability;
 use crate::policy::site::facts::View;
@@ -71,6 +72,13 @@ pub(crate) struct Facts {
     pub(crate) silent_ports: Vec<NodeName>,
     pub(crate) reachability: Reachability,
     pub(crate) admission: Known<Admission>,
+    pub(crate) quorum_device: Option<QuorumDevice>,
+    /// Corosync is asked only if there is such a device, or no quorum.
+    pub(crate) votes: Option<Votes>,
+    /// Of the nodes that wait for their fencing.
+    pub(crate) failed_fencings: BTreeMap<NodeName, FailedFencing>,
+    /// The command that writes the agent's entry on this machine, if Pacemaker lacks it.
+    pub(crate) cure_for_entry: Option<String>,
 
     // Before the primary is moved: two more connections to each server.
     /// How long each standby with a backlog would take for it.
@@ -168,6 +176,10 @@ impl Facts {
             silent_ports: Vec::new(),
             reachability: Reachability::default(),
             admission: Err("the primary was not asked".to_owned()),
+            quorum_device: None,
+            votes: None,
+            failed_fencings: BTreeMap::new(),
+            cure_for_entry: None,
             servers: Answers::new(),
             streaming: Answers::new(),
             advised: Vec::new(),

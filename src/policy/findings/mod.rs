@@ -22,6 +22,7 @@ pub(crate) mod gate;
 mod instances;
 mod leftovers;
 mod maintenance;
+mod quorum;
 pub(crate) mod row;
 pub(crate) mod sheet;
 mod sites;

@@ -49,10 +49,21 @@ pub(crate) struct Finding {
     pub(crate) cure: Option<String>,
     /// A line that only shows more, for a finding without a cure.
     pub(crate) see: Option<String>,
+    /// For when that line leads nowhere, as when a machine is gone for good.
+    pub(crate) last_resort: Option<LastResort>,
     /// The node to type that line on, if it matters.
     pub(crate) on: Option<NodeName>,
     /// Where it forbids the steps that its row names.
     pub(crate) scope: Scope,
+}
+
+/// A command that can lose data unless its condition holds, which only an administrator can know.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LastResort {
+    /// The words after "only if".
+    pub(crate) condition: String,
+    /// It is typed on the node that has printed it.
+    pub(crate) command: String,
 }
 
 /// The nodes that a finding is about.
@@ -96,6 +107,10 @@ impl Finding {
 
     pub(crate) fn see(&mut self, command: impl Into<String>) {
         self.see = Some(command.into());
+    }
+
+    pub(crate) fn last_resort(&mut self, condition: impl Into<String>, command: impl Into<String>) {
+        self.last_resort = Some(LastResort { condition: condition.into(), command: command.into() });
     }
 
     /// The line to type next.
@@ -147,8 +162,8 @@ impl Sheet {
     pub(crate) fn add(&mut self, grade: Grade, cause: String) -> &mut Finding {
         let index = self.0.iter().position(|it| it.cause == cause).unwrap_or(self.0.len());
         if index == self.0.len() {
-            let scope = Scope::Nowhere;
-            self.0.push(Finding { grade, doctors_grade: grade, cause, cure: None, see: None, on: None, scope });
+            let (cure, see, last_resort, scope) = (None, None, None, Scope::Nowhere);
+            self.0.push(Finding { grade, doctors_grade: grade, cause, cure, see, last_resort, on: None, scope });
         }
         &mut self.0[index]
     }

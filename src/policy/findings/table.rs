@@ -9,7 +9,7 @@ use super::row::Step::{
 };
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
 use super::{
-    access, archive, changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings,
+    access, archive, changes, cluster, instances, leftovers, maintenance, quorum, sites, successors, upgrade, warnings,
 };
 use crate::policy::doctor::{
     clients, corosync, fencing, former_manager, hba, node, operations, pacemaker, pgbouncer, postgresql, replication,
@@ -62,7 +62,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(SUCCESSOR, "two-primaries", cluster::two_primaries),
     brief_issue("cluster-down", cluster::down).with(HidesAll),
     issue("outside-primary", cluster::outsider, "no primary outside of Pacemaker's control").with(HidesAdvice),
-    issue("node-unclean", cluster::unclean_nodes, "no lost node that waits for fencing").with(FirstOfNode).forbids(&[
+    issue("node-unclean", quorum::unclean_nodes, "no lost node that waits for fencing").with(FirstOfNode).forbids(&[
         TakeOver,
         Restart,
         Clone,
@@ -92,7 +92,9 @@ pub(crate) static TABLE: &[Row] = &[
         .with(FirstOfNode)
         .forbids(&[TakeOver, Restart, Clone, Change, Restore, Leave, StandIn, Return]),
     issue_under(MAINTENANCE, "node-maintenance", maintenance::of_nodes).forbids(ANY_STEP),
-    issue_under(QUORUM, "no-quorum", cluster::quorum).with(Urgent),
+    brief_issue("no-failover", quorum::device),
+    issue_under(QUORUM, "no-quorum", quorum::quorum).with(Urgent),
+    issue("agent-entry", cluster::entry, "an entry under resource.d by which Pacemaker runs the agent"),
     // What somebody has asked of Pacemaker, or a command has left behind.
     issue("unfinished-upgrade", upgrade::unfinished, "no unfinished major upgrade").forbids(&[
         TakeOver,

@@ -17,6 +17,7 @@ pub(crate) mod schedule;
 pub(crate) mod silence_kind;
 pub mod switchover;
 pub(crate) mod unreachable;
+pub(crate) mod votes;
 
 // The paths of earlier releases.
 #[doc(hidden)]

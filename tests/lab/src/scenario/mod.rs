@@ -17,6 +17,7 @@ mod directory_of_another_cluster;
 mod empty_data_directory;
 mod encrypted;
 mod fencing;
+mod gone_for_good;
 mod journal;
 mod layouts;
 mod life_of_a_large_database;
@@ -698,6 +699,20 @@ pub(crate) const ALL: &[Scenario] = &[
         example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
         ..scenario("accept_loss_after_the_primary_boots_alone", operator::accept_loss::after_the_primary_boots_alone)
     },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
+        ..scenario("gone_quorum_device_and_standby", gone_for_good::quorum_device_and_standby)
+    },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        ..scenario("gone_standby_of_two_after_a_power_loss", gone_for_good::primary_of_two_boots_alone)
+    },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        ..scenario("gone_primary_of_two", gone_for_good::primary_and_its_bmc)
+    },
+    scenario("gone_both_standbys", gone_for_good::both_standbys),
     Scenario { spoils: true, ..scenario("report_without_secrets", operator::report::without_secrets) },
     Scenario { upgrades: true, fresh: true, ..scenario("drain_a_released_node", operator::drain::a_released_node) },
     Scenario {

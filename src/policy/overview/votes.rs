@@ -1,0 +1,39 @@
+//! What Corosync and the fencer know beyond the CIB.
+
+use crate::types::NodeName;
+
+/// The votes for quorum, as this node's Corosync counts them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Votes {
+    /// Those of this partition.
+    pub(crate) present: usize,
+    /// How many more it needs for quorum.
+    pub(crate) missing: usize,
+    /// Whether it has enough of them, and lacks quorum only because it has not seen all nodes since its start.
+    pub(crate) waits_for_all: bool,
+    /// The nodes on which `corosync-qdevice` does not run.
+    pub(crate) without_client: Vec<NodeName>,
+    /// The nodes on which it runs, and gets no vote.
+    pub(crate) without_vote: Vec<NodeName>,
+}
+
+impl Votes {
+    pub(crate) fn has_vote_of_device(&self) -> bool {
+        self.without_client.is_empty() && self.without_vote.is_empty()
+    }
+}
+
+/// The quorum device in `corosync.conf`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct QuorumDevice {
+    /// Where `corosync-qnetd` runs.
+    pub(crate) host: Option<NodeName>,
+}
+
+/// The attempts to fence a node that have failed since the last one succeeded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FailedFencing {
+    pub(crate) attempts: usize,
+    /// The fencer's words for the last, from Pacemaker 2.1.3 on.
+    pub(crate) reason: Option<String>,
+}
