@@ -81,7 +81,7 @@ fn after_a_promotion_a_standby_follows_the_new_primary_at_once_and_only_the_host
     let (_cluster, _old, new, standby) = fail_over();
     let answer = told_of_promotion(&standby, "srv2").run().expect_code(0);
     assert_eq!(setting(&standby), conninfo("srv3", host(&new)));
-    assert_eq!(answer.logged("streaming from"), 1, "{answer:?}");
+    assert_eq!(answer.logged("primary_conninfo names"), 1, "{answer:?}");
     new.await_streaming("srv3");
 }
 
