@@ -53,7 +53,7 @@ impl Lab {
     pub(crate) fn footprint_in_log(&self, node: &str) -> Logged {
         let start = self.notes().expected.start_of(&paths::log(node, "syslog"));
         // A machine that has never booted has no log.
-        read(&self.syslog(node).unwrap_or_default(), usize::try_from(start).unwrap_or_default())
+        read(node, &self.syslog(node).unwrap_or_default(), usize::try_from(start).unwrap_or_default())
     }
 
     /// What is still there after a while.
@@ -98,7 +98,7 @@ impl Lab {
 }
 
 /// Counts from the byte `start` on. What is before it may have asked for a server that starts later.
-fn read(log: &str, start: usize) -> Logged {
+fn read(node: &str, log: &str, start: usize) -> Logged {
     let (mut found, mut position) = (Logged::default(), 0);
     let (mut may_start, mut counts) = (BTreeSet::new(), BTreeMap::<String, (usize, usize)>::new());
     let mut last_words = ["", ""];
@@ -123,7 +123,7 @@ fn read(log: &str, start: usize) -> Logged {
             if counts_now {
                 counts.entry(format!("{resource}: {}", without_figures(message))).or_insert((0, SAME_LINE)).0 += 1;
             }
-        } else if let Some(attribute) = attribute_of_agent(line).filter(|_| counts_now) {
+        } else if let Some(attribute) = attribute_of_agent(node, line).filter(|_| counts_now) {
             counts.entry(format!("Setting {attribute}")).or_insert((0, SAME_ATTRIBUTE)).0 += 1;
         }
     }
@@ -148,11 +148,14 @@ fn message_of_agent(line: &str) -> Option<(&str, &str)> {
     (!line.starts_with("<31>")).then_some((resource, rest.split_once("]: ")?.1.trim_end()))
 }
 
-fn attribute_of_agent(line: &str) -> Option<&str> {
-    let (attribute, _) = line.split_once("notice: Setting ")?.1.split_once(']')?;
+/// Every node logs all changes, so only those of its own attributes count.
+fn attribute_of_agent<'a>(node: &str, line: &'a str) -> Option<&'a str> {
+    let (attribute, _) = line.split_once("notice: Setting ")?.1.split_once(&format!("[{node}]"))?;
     // A heartbeat has to change in each monitor, for as long as its node's trouble lasts.
-    let is_heartbeat = attribute.contains("-blind[") || attribute.contains("-not-streaming[");
-    (attribute.starts_with("pgbaton") && !is_heartbeat).then_some(attribute)
+    let is_heartbeat = attribute.ends_with("-blind") || attribute.ends_with("-not-streaming");
+    // Each of an administrator's commands takes this one, and gives it back.
+    let is_lock = attribute == "pgbaton_turn";
+    (attribute.starts_with("pgbaton") && !is_heartbeat && !is_lock).then_some(attribute)
 }
 
 /// A line is the same although its process ID or its duration differs.
@@ -177,18 +180,20 @@ mod tests {
     #[test]
     fn an_order_explains_one_start() {
         let log = [DEMOTE, DEMOTE, &agent(START), &agent("it has stalled"), &agent(START)].concat();
-        assert_eq!(read(&log, 0).restarts, [format!("{START} | it has stalled")]);
-        assert_eq!(read(&log, 2 * DEMOTE.len()).restarts.len(), 1);
-        assert!(read(&log, log.len()).restarts.is_empty());
-        assert!(read(&[agent("this instance cannot follow srv2"), agent(START)].concat(), 0).restarts.is_empty());
+        assert_eq!(read("srv1", &log, 0).restarts, [format!("{START} | it has stalled")]);
+        assert_eq!(read("srv1", &log, 2 * DEMOTE.len()).restarts.len(), 1);
+        assert!(read("srv1", &log, log.len()).restarts.is_empty());
+        assert!(
+            read("srv1", &[agent("this instance cannot follow srv2"), agent(START)].concat(), 0).restarts.is_empty()
+        );
     }
 
     #[test]
     fn a_line_may_come_three_times_between_two_actions() {
         let thrice: String = (1..=3).map(|seconds| agent(&format!("srv2 is silent for {seconds} s"))).collect();
-        assert_eq!(read(&[&thrice, DEMOTE, &thrice].concat(), 0), Logged::default());
-        assert_eq!(read(&thrice.repeat(2), 0).repeats, ["6 times: pgsql: srv2 is silent for # s"]);
+        assert_eq!(read("srv1", &[&thrice, DEMOTE, &thrice].concat(), 0), Logged::default());
+        assert_eq!(read("srv1", &thrice.repeat(2), 0).repeats, ["6 times: pgsql: srv2 is silent for # s"]);
         let notice = "<29>Jan  5 03:32:25 pacemaker-attrd[83]:  notice: Setting pgbaton-pgsql-lag[srv1]: 1 -> 2\n";
-        assert_eq!(read(&notice.repeat(21), 0).repeats, ["21 times: Setting pgbaton-pgsql-lag[srv1"]);
+        assert_eq!(read("srv1", &notice.repeat(21), 0).repeats, ["21 times: Setting pgbaton-pgsql-lag"]);
     }
 }
