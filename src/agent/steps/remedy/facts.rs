@@ -1,7 +1,8 @@
 //! Gathers the facts about a standby that does not follow. Those that cost time are read only if a cheaper one hints at
 //! them, so the usual failover reads no WAL and asks no other node.
 
-use super::INQUIRY;
+use std::time::Duration;
+
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::report::CALL;
@@ -20,6 +21,9 @@ use crate::policy::remedy::{Comparison, Facts, Occasion};
 use crate::policy::standby_health::Stall;
 use crate::policy::sync::target::Wish;
 use crate::types::{Failure, Lsn, NodeName, Record, Timeline};
+
+/// The time for asking the server or the cluster one round of questions.
+pub(super) const INQUIRY: Duration = Duration::from_secs(5);
 
 /// The facts for the decision, and what the remedies need besides.
 #[derive(Debug, Default)]

@@ -4,9 +4,7 @@
 mod facts;
 mod restart;
 
-use std::time::Duration;
-
-use self::facts::Found;
+use self::facts::{Found, INQUIRY};
 use super::election::candidacy;
 use super::rejoin::repair;
 use super::server::stopping;
@@ -20,9 +18,6 @@ use crate::policy::rejoin::shown::condition_of;
 use crate::policy::remedy::{Comparison, Remedy, decide};
 use crate::policy::standby_health::Stall;
 use crate::types::{Failure, NodeName, Timeline};
-
-/// The time for asking the server or the cluster one round of questions.
-const INQUIRY: Duration = Duration::from_secs(5);
 
 /// For a standby that accepts connections, and has stalled or `is_cut_off` from its primary. Like the functions below,
 /// it returns the standby's new condition, or `None` if the standby is left as it is.

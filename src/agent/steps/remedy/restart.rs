@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::INQUIRY;
-use super::facts::Found;
+use super::facts::{Found, INQUIRY};
 use crate::agent::context::Context;
 use crate::agent::steps::change::restart::check_files;
 use crate::agent::steps::report::CALL;
