@@ -23,6 +23,7 @@ fn start(facts: &Facts) -> &'static str {
 
 /// Only this node's file can be seen. Pacemaker reports the others as "not installed".
 pub(super) fn entry(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_reports()?;
     let (Some(cure), Some(here)) = (&facts.cure_for_entry, &facts.overview.here) else { return Ok(()) };
     let cause = format!("Pacemaker cannot run the agent on {here}: its entry under resource.d is missing or stale");
     sheet.error(cause).on(here).cure(format!("{cure} && crm_resource --refresh --node {here}"));
