@@ -32,6 +32,8 @@ use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
 use crate::types::{Conninfo, NodeName, listed};
 
+const NEXT: &str = "Next: pgbaton hba add to admit them, and on every node: pgbaton doctor";
+
 /// Make a cluster of prepared nodes; run it on the first, which becomes the primary
 #[derive(Debug, clap::Args)]
 #[command(
@@ -163,9 +165,7 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
             runner
                 .warn("the server lacks wal_log_hints, and could not be rewound after a failover; run pgbaton restart");
         }
-        Ok(format!(
-            "The cluster runs, and clients connect to {hosts}. Next: pgbaton hba add to admit them, and on every node: pgbaton doctor"
-        ))
+        Ok(format!("The cluster runs, and clients connect to {hosts}. {NEXT}"))
     })
 }
 
