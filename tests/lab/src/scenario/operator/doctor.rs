@@ -29,7 +29,7 @@ pub(crate) fn doctor_accepts_what_create_makes(lab: &Lab) -> Verdict {
     assert_says(
         &lab.expect(node, &saved, &[0])?,
         &[
-            "not checked the CIB is from a file (unreachable, no-connections, read-only, settings, hba, next-start,",
+            "not checked the CIB is from a file (agent-entry, unreachable, no-connections, read-only, settings, hba,",
             " standby-shut-out, pending-restart,",
             " versions,",
         ],
