@@ -10,7 +10,7 @@ use crate::policy::overview::facts::Source;
 use crate::policy::overview::loss::{Loss, may_end_by_itself};
 use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
-use crate::types::{Recorded, for_shell, listed};
+use crate::types::{Recorded, SyncMode, for_shell, listed};
 
 /// Pacemaker's unit requires Corosync's, but not the quorum device's.
 fn start(facts: &Facts) -> &'static str {
@@ -208,7 +208,12 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
         return Ok(());
     };
     let cause = with_reason(facts, primary, format!("synchronous commits on {}: {what}", primary.name));
-    sheet.add(grade, cause).on(&primary.name).see(cures::agents_log(facts));
+    let finding = sheet.add(grade, cause).on(&primary.name);
+    if grade == Grade::Error && facts.parameters.sync() == Ok(SyncMode::Strict) {
+        let condition = "no standby can be brought back, and commits may be on one node alone";
+        finding.last_resort(condition, cures::set_parameter(facts, "sync", "on"));
+    }
+    finding.see(cures::agents_log(facts));
     Ok(())
 }
 

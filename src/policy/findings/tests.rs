@@ -37,6 +37,18 @@ fn refusal(facts: &Facts, operation: Operation<'_>) -> &'static str {
 }
 
 #[test]
+fn commits_that_wait_under_strict_sync_have_a_last_resort() {
+    let waits: Change = |it| it.status.members[0].state = Some("primary, commits wait".to_owned());
+    let strict: Change = |it| _ = it.definition.values.insert("sync".into(), "strict".into());
+    let resort = |changes: &[Change]| {
+        let issue = issues(&facts(changes)).into_iter().find(|found| found.row.id == "sync").unwrap();
+        issue.finding.last_resort.map(|resort| resort.command)
+    };
+    assert!(resort(&[waits, strict]).unwrap().ends_with("--set-parameter sync --parameter-value on"));
+    assert_eq!(resort(&[waits]), None);
+}
+
+#[test]
 fn causes_come_before_their_effects() {
     let cut_off: Change = |it| server(it, 1).streams = Some(false);
     let too_far: Change = |it| it.status.members[1].state = Some("too far behind".to_owned());
