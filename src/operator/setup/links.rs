@@ -7,6 +7,9 @@ use crate::operator::error::{Error, refused};
 use crate::policy::setup::corosync;
 use crate::types::NodeName;
 
+/// Kronosnet numbers its links from 0 to 7.
+const MOST_FURTHER_LINKS: usize = 7;
+
 // clap would show a doc comment as the command's description.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct Links {
@@ -39,6 +42,12 @@ impl Links {
     pub(super) fn check(&self, new: &[NodeName]) -> Result<(), Error> {
         let file = machine::corosync_conf();
         let (given, present) = (self.patterns.len(), corosync::further_links(&file));
+        if given > MOST_FURTHER_LINKS {
+            return Err(refused(format!(
+                "Corosync has room for {MOST_FURTHER_LINKS} links besides the first, and --link is given {given} times; \
+                 leave some out"
+            )));
+        }
         if !new.is_empty() && !machine::members().is_empty() && given != present {
             return Err(refused(format!(
                 "Corosync has {} links, and the new node would have {}; give --link for each but the first",
@@ -65,4 +74,16 @@ impl Links {
 
 fn resolve(host: &str) -> Option<IpAddr> {
     Some((host, 0).to_socket_addrs().ok()?.next()?.ip()).filter(|address| !address.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_that_corosync_has_no_room_for_is_refused() {
+        let links = |count| Links { patterns: (0..count).map(|number| format!("%n-{number}")).collect() };
+        assert!(links(7).check(&[]).is_ok());
+        assert!(format!("{:?}", links(8).check(&[])).contains("--link is given 8 times"));
+    }
 }
