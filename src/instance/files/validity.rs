@@ -191,19 +191,47 @@ fn end_in(printed: &str) -> Option<Moment> {
 /// Whether libpq would accept the certificate for this host; `None` if `openssl` does not tell. From version 15 on it
 /// compares an address with the certificate's addresses too.
 pub(crate) fn has_name(instance: &Instance, certificate: &Path, name: &str, deadline: Deadline) -> Option<bool> {
+    let ask = |options: &[&str]| {
+        let x509 = Program::new("openssl").owned_by(&instance.owner().ok()?).args(["x509", "-noout"]).args(options);
+        Some(x509.arg("-in").arg(certificate).output(deadline).ok()?.stdout)
+    };
     let matches = |option: &str| {
-        let x509 = Program::new("openssl").owned_by(&instance.owner().ok()?).args(["x509", "-noout", option, name]);
-        let said = x509.arg("-in").arg(certificate).output(deadline).ok()?.stdout;
+        let said = ask(&[option, name])?;
         said.contains("match certificate").then(|| !said.contains("does NOT match"))
     };
     let reads_addresses = super::data_directory::major_version(instance).is_some_and(|major| major >= 15);
     let is_address = reads_addresses && name.parse::<std::net::IpAddr>().is_ok();
-    Some(matches("-checkhost")? || (is_address && matches("-checkip")?))
+    if !is_address {
+        return matches("-checkhost");
+    }
+    let names = ["-subject", "-nameopt", "multiline", "-ext", "subjectAltName"];
+    Some(matches("-checkip")? || spells_out(&ask(&names)?, name))
+}
+
+/// libpq also finds an address among the DNS names, and in the common name unless the certificate has an address
+/// (`pq_verify_peer_name_matches_certificate_guts`). OpenSSL passes the common name over once there is a DNS name.
+fn spells_out(names: &str, address: &str) -> bool {
+    let mut alternatives = names.split([',', '\n']).map(str::trim);
+    let common_name = names.lines().find_map(|line| line.trim().strip_prefix("commonName")?.split_once("= "));
+    alternatives.any(|name| name.strip_prefix("DNS:") == Some(address))
+        || (!names.contains("IP Address:") && common_name.is_some_and(|(_, name)| name == address))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_address_in_the_common_name_counts_unless_the_certificate_has_an_address() {
+        let has = |common: &str, others: &str| {
+            let subject = format!("subject=\n    commonName                = {common}\n");
+            spells_out(&format!("{subject}X509v3 Subject Alternative Name: \n    {others}\n"), "192.0.2.1")
+        };
+        assert!(has("192.0.2.1", "DNS:srv1, DNS:db"));
+        assert!(has("srv1", "DNS:srv1, DNS:192.0.2.1, IP Address:192.0.2.2"));
+        assert!(!has("192.0.2.1", "DNS:srv1, IP Address:192.0.2.2"));
+        assert!(!has("192.0.2.10", "DNS:192.0.2.100"));
+    }
 
     #[test]
     fn the_end_is_read_as_openssl_prints_it() {
