@@ -16,7 +16,8 @@ const LONGEST: usize = 700;
 
 /// The cause of a failure, with the databases and objects.
 pub(crate) fn failure(output: &str, reports: &[Report]) -> String {
-    let mut lines: Vec<_> = output.lines().rev().take_while(|line| !line.ends_with(" ok")).collect();
+    let mut lines: Vec<_> =
+        output.lines().rev().take_while(|line| !line.ends_with(" ok")).map(without_options).collect();
     lines.reverse();
     let said = lines.join("\n");
     let mut errors: Vec<_> = named_in(&said, reports, ".log").filter_map(|log| error_in(&log.text)).collect();
@@ -27,6 +28,11 @@ pub(crate) fn failure(output: &str, reports: &[Report]) -> String {
         errors.retain(|error| !is_effect(error));
     }
     if errors.is_empty() { with_lists(&said, reports) } else { joined(errors, "; ") }
+}
+
+/// `pg_upgrade` quotes the command of a server that did not start. Its options are from `start_opts`, with any password.
+fn without_options(line: &str) -> &str {
+    line.split_once(" -o \"").filter(|(command, _)| command.contains("pg_ctl")).map_or(line, |(command, _)| command)
 }
 
 /// What a run that has succeeded warns of.
@@ -101,6 +107,14 @@ fn shortened(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_options_of_a_server_that_did_not_start_are_not_quoted() {
+        let output = "could not connect to source postmaster started with the command:\n\
+            \"/bin/pg_ctl\" -w -D \"/data\" -o \"-p 50432 -c primary_conninfo=password=swordfish\" start\n";
+        let cause = failure(output, &[]);
+        assert!(cause.contains("could not connect to source postmaster") && !cause.contains("swordfish"), "{cause}");
+    }
 
     fn report(name: &str, text: &str) -> [Report; 1] {
         [Report { name: name.to_owned(), text: text.to_owned() }]
