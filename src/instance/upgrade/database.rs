@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::marker::as_owner;
 use super::programs::{BETWEEN_ANSWERS, SESSION};
 use crate::instance::directories::tree;
-use crate::instance::files::{control, pidfile};
+use crate::instance::files::{control, data_directory, pidfile};
 use crate::instance::server::connect;
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::upgrade::checks::{Database, KEEPS_STATISTICS};
@@ -78,6 +78,8 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
     let slots = "select slot_name from pg_replication_slots \
                  where slot_type = 'physical' and not temporary and not starts_with(slot_name, 'pgbaton_')";
     database.foreign_slots = column(&session, slots, deadline)?;
+    let locks = "select setting from pg_settings where name = 'max_locks_per_transaction' and source <> 'default'";
+    database.chosen_locks = session.value(locks, deadline)?.and_then(|locks| locks.parse().ok());
     database.libraries.extend(column(&session, PRELOADED, deadline)?);
     for name in column(&session, DATABASES, deadline)? {
         let session = connect::to_database(instance, &name, deadline)?;
@@ -165,7 +167,10 @@ fn unanalyzed_parents(instance: &Instance, deadline: Deadline) -> Result<Vec<(St
 fn vacuumdb(instance: &Instance, arguments: &[&str], on_interrupt: fn()) -> Result<(), String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     let program = as_client(instance, Program::new(instance.program("vacuumdb")).owned_by(&owner))?;
-    let program = program.variable("PGOPTIONS", SESSION).args(arguments);
+    // vacuumdb leaves this one on, unlike pg_dump. An older server would refuse a login that names it.
+    let has_timeout = data_directory::major_version(instance).is_some_and(|major| major >= 17);
+    let options = if has_timeout { format!("{SESSION} -c transaction_timeout=0") } else { SESSION.to_owned() };
+    let program = program.variable("PGOPTIONS", options).args(arguments);
     let group = Group::start(&program, |_| ()).map_err(|cause| program.not_started(cause).to_string())?;
     let mut group = group.finished_on_interrupt();
     loop {

@@ -42,6 +42,8 @@ pub(crate) struct Database {
     pub(crate) transaction_status: u64,
     /// Indexes for full text search and `pg_trgm`, in databases whose locale is not libc's.
     pub(crate) text_indexes: Vec<String>,
+    /// `max_locks_per_transaction`, unless that is left to its default.
+    pub(crate) chosen_locks: Option<u32>,
 }
 
 impl Database {
@@ -86,6 +88,9 @@ pub(crate) const KEEPS_STATISTICS: u32 = 18;
 
 /// The first version whose text search goes by the database's locale provider, and no longer by libc.
 const SEARCHES_BY_PROVIDER: u32 = 18;
+
+/// The first version that needs twice the `max_locks_per_transaction` for as many locks.
+const COUNTS_LOCKS_EXACTLY: u32 = 19;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Obstacle {
@@ -201,6 +206,15 @@ pub(crate) fn cautions(database: &Database, plan: &Plan) -> Vec<String> {
         let indexes = joined(&database.text_indexes, ", ");
         cautions.push(format!("the new version folds case otherwise in text search; afterwards REINDEX {indexes}"));
     }
+    let gets_fewer_locks = (plan.old.major + 1..=plan.new.major).contains(&COUNTS_LOCKS_EXACTLY)
+        && !plan.given.iter().any(|(name, _)| name == "max_locks_per_transaction");
+    if let Some(locks) = database.chosen_locks.filter(|_| gets_fewer_locks) {
+        cautions.push(format!(
+            "max_locks_per_transaction={locks} has room for half as many locks in the new version; give \
+             --set max_locks_per_transaction={}",
+            2 * u64::from(locks)
+        ));
+    }
     let mut unseen = Vec::new();
     if database.large_objects >= MANY_LARGE_OBJECTS {
         unseen.push(format!("the {} large objects", database.large_objects));
@@ -281,6 +295,20 @@ mod tests {
             [all.contains("REINDEX i"), all.contains("statistics of 50000 columns")]
         };
         assert_eq!([told(15, 17), told(17, 18), told(18, 19)], [[false, false], [true, true], [false, true]]);
+    }
+
+    #[test]
+    fn a_chosen_number_of_locks_has_to_be_doubled_for_version_19() {
+        let told = |chosen_locks, (old, new), given: &[&str]| {
+            let mut plan = plan_for(&[]);
+            (plan.old.major, plan.new.major) = (old, new);
+            plan.given = given.iter().map(|name| ((*name).to_owned(), "512".to_owned())).collect();
+            cautions(&Database { chosen_locks, ..Database::default() }, &plan).concat()
+        };
+        assert!(told(Some(256), (17, 19), &[]).ends_with("--set max_locks_per_transaction=512"));
+        assert_eq!(told(Some(256), (17, 19), &["max_locks_per_transaction"]), "");
+        assert_eq!(told(None, (17, 19), &[]), "");
+        assert_eq!(told(Some(256), (17, 18), &[]) + &told(Some(256), (19, 20), &[]), "");
     }
 
     #[test]
