@@ -102,16 +102,18 @@ fn a_standby_whose_file_system_is_frozen_holds_up_no_promotion() {
     assert_eq!((hanging, hanging_later), (1, 1), "processes that wait for the file system");
 }
 
-/// The threads of the node's agent that wait in the kernel. Their process has no environment any more, so they are known
-/// by the one of the thread.
+/// The processes of the node's agent with a thread that waits in the kernel. Such a process has no environment any more, so
+/// it is known by the one of the thread.
 fn hanging_agents(node: &Node) -> usize {
     let processes = fs::read_dir("/proc").unwrap().flatten();
-    let threads = processes.flat_map(|it| fs::read_dir(it.path().join("task")).into_iter().flatten().flatten());
+    let threads = |process: &fs::DirEntry| fs::read_dir(process.path().join("task")).into_iter().flatten().flatten();
     let read = |thread: &fs::DirEntry, file| {
         String::from_utf8_lossy(&fs::read(thread.path().join(file)).unwrap_or_default()).into_owned()
     };
     let data = format!("OCF_RESKEY_pgdata={}\0", node.data.display());
-    threads.filter(|it| read(it, "stat").contains(") D ") && read(it, "environ").contains(&data)).count()
+    let hangs =
+        |thread: fs::DirEntry| read(&thread, "stat").contains(") D ") && read(&thread, "environ").contains(&data);
+    processes.filter(|process| threads(process).any(hangs)).count()
 }
 
 /// Its server answers, and has most.
