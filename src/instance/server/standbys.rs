@@ -76,6 +76,12 @@ pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlErro
     read_sending(&session.query(QUERY, deadline)?)
 }
 
+/// Whether a clean shutdown proves that each receiver has all WAL. From PostgreSQL 19 on, a setting can end that wait.
+pub(crate) fn shutdown_awaits_receivers(session: &Session, deadline: Deadline) -> bool {
+    let sql = "select coalesce(current_setting('wal_sender_shutdown_timeout', true), '-1') = '-1'";
+    session.is_true(sql, deadline).unwrap_or(false)
+}
+
 /// The lag of this primary's standbys in time.
 pub(crate) fn replay_lags(session: &Session, deadline: Deadline) -> Result<ReplayLags, SqlError> {
     let lag = |row: &Row| Some((row.get("lagging")?, Duration::from_millis(row.get("lag_ms")?)));

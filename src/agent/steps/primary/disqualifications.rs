@@ -138,11 +138,11 @@ fn is_out_of_date(cx: &Context, durable: &Durable, own: &NodeName, timeline: Tim
     is_record_stale((own, timeline), record, || cx.primaries().published(deadline).map(|it| it.is_some()).or_warn(true))
 }
 
-/// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
+/// The disqualified nodes that are streaming now, and will have all WAL after a clean shutdown.
 pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec<String> {
     let disqualified = cx.notes.load().scoring.roster.unwrap_or_default().disqualified;
-    if disqualified.is_empty() {
-        return disqualified;
+    if disqualified.is_empty() || !standbys::shutdown_awaits_receivers(session, cx.deadline().at_most(WRITE)) {
+        return Vec::new();
     }
     let sending = standbys::sending(session, cx.deadline().at_most(WRITE));
     let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
