@@ -123,10 +123,19 @@ impl Disqualification {
 impl fmt::Display for Disqualification {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Disqualification { from, since, why } = self;
-        match from {
-            Some(from) => write!(f, "it lacks what was written after {from}, since {since}: {why}"),
-            None => write!(f, "it may lack what was written since before {since}: {why}"),
+        if let Some(from) = from {
+            return write!(f, "it lacks what was written after {from}, since {since}: {why}");
         }
+        // The stored words cannot change, since other releases decide by them.
+        let why = match self.reason() {
+            Reason::Confirmed(Cause::CameBackInMinority { node, last }) => format!(
+                "{node} started while half of the nodes or more were away, and {last} or another node may have been \
+                 the primary without it"
+            ),
+            _ => why.clone(),
+        };
+        let since = since.parse::<Moment>().map_or_else(|_| since.clone(), |it| format!("{} UTC", it.plain()));
+        write!(f, "it may lack commits: {why} (noted at {since})")
     }
 }
 

@@ -482,7 +482,7 @@ fn a_node_that_boots_alone_is_not_promoted_by_itself() {
     cluster.attributes.set_promoted(&[]);
     cluster.attributes.set_present(&["srv2"]);
     let started = standbys[0].call("start").run().expect_code(0);
-    assert_eq!(started.logged("srv2 came back without more than half of the nodes: srv1"), 1, "{started:#?}");
+    assert_eq!(started.logged("srv2 started while half of the nodes or more were away, and srv1"), 1, "{started:#?}");
     assert_eq!(cluster.attributes.scores(), format!("srv2={NEVER}"));
     assert!(cluster.attributes.permanent("srv2", "lacks").starts_with("1 - - "));
     expect_refused(&standbys[0], &["srv2"]);
@@ -620,7 +620,7 @@ fn who_boots_alone_is_not_promoted_for_what_was_on_record_long_ago() {
         cluster.attributes.set_present(&[first]);
         cluster.take_address_away();
         let (node, why) = match first {
-            "srv2" => (standby, "srv2 came back without more than half of the nodes: srv1"),
+            "srv2" => (standby, "srv2 started while half of the nodes or more were away, and srv1"),
             _ => (&primary, "srv1 came back alone, and another node may have been the primary meanwhile"),
         };
         let started = node.call("start").run().expect_code(0);

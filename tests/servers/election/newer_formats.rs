@@ -40,7 +40,7 @@ fn a_node_that_came_back_alone_doubts_itself_once_it_can_read_the_record() {
     assert!(logged(REFUSAL) >= 1);
 
     cluster.attributes.set_record(&record);
-    assert!(logged("srv2 came back without more than half of the nodes") >= 1);
+    assert!(logged("srv2 started while half of the nodes or more were away") >= 1);
     assert_eq!(cluster.attributes.scores(), format!("srv2={NEVER}"));
 }
 
