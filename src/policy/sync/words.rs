@@ -87,7 +87,7 @@ impl Outcome {
         let cancelled = self.cancelled.map(|_| "cancelled commits are visible, and no standby has them yet".to_owned());
         let reasons = [self.complaint(), cancelled, warning, plain.and_then(|plain| plain.degraded)];
         let reasons: Vec<_> = reasons.into_iter().flatten().collect();
-        Condition::new(Role::Primary, state, (!reasons.is_empty()).then(|| reasons.join(" | ")))
+        Condition::new(Role::Primary, state, (!reasons.is_empty()).then(|| reasons.join("; ")))
     }
 
     /// Whether commits are held up.
