@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::change::comeback::is_due_on_record;
+use super::instance_state::Activity;
 use super::overview::definition::DRILLED;
 use super::overview::facts::Overview;
 use super::overview::pacemaker::{Member, Presence};
@@ -103,7 +104,11 @@ impl Situation {
             overview.status.members.iter().filter(|it| it.score.is_some_and(Score::allows_promotion)).count()
         };
         let Some(member) = now.status.member(node.as_str()) else { return false };
+        let is_alone = |overview: &Overview| overview.leader().is_some_and(|it| it.shows(&Activity::NotInSync));
+        // The primary's state follows its record by a monitor, and `status` goes by the state.
+        let state_lags = is_alone(now) && !is_alone(&self.overview) && now.holds_commits(node);
         (now.streams(member) || now.leader() == Some(member))
+            && !state_lags
             && !now.status.members.iter().any(|it| is_due_on_record(&self.overview, now, &it.name))
             && candidates(now) >= candidates(&self.overview)
     }
@@ -133,7 +138,7 @@ fn is_online(member: &Member) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::overview::sample::{Change, changed, node, stop};
+    use crate::policy::overview::sample::{Change, changed, node, stop, two_of_three};
 
     fn situation(changes: &[Change]) -> Situation {
         let boots = ["srv1", "srv2", "srv3"].map(|name| (node(name), "first".to_owned())).into();
@@ -173,6 +178,11 @@ mod tests {
         assert_eq!(after(|_| (), &[], Some(30)), Progress::StillRuns);
         assert_eq!(after(|it| _ = stop(it, 1), &["srv2"], None), Progress::Booted);
         assert_eq!(after(|it| it.status.members[1].score = None, &["srv2"], None), Progress::Booted);
+        let state_lags: Change = |it| {
+            two_of_three(it);
+            it.status.members[0].state = Some(Activity::NotInSync.to_string());
+        };
+        assert_eq!(after(state_lags, &["srv2"], None), Progress::Booted);
         assert_eq!(after(|_| (), &["srv2"], None), Progress::Counts);
         assert_eq!(after(|_| (), &["srv2", "srv3"], None), srv3);
         assert_eq!(after(|it| stop(it, 2).presence = Presence::Unclean, &[], Some(3)), srv3);
