@@ -298,6 +298,7 @@ fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step
 /// What `--pending` could not put into effect.
 fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) -> Vec<String> {
     let mut lines = Vec::new();
+    let mut has_told = false;
     course::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, || {
         let (status, abouts) = (context.again()?.glance()?.status, change::abouts(context)?);
         lines.clear();
@@ -313,6 +314,10 @@ fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) 
                     _ => format!("{name} still waits for a restart on {node}"),
                 });
             }
+        }
+        if has_restarted && !lines.is_empty() && !has_told {
+            context.out.step("waiting for the nodes to report their settings");
+            has_told = true;
         }
         Ok(lines.is_empty())
     });
