@@ -44,12 +44,16 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
     check(machine, server, wish)?;
     let (was_running, manager) = (server.runs(), Manager::paused(server)?);
     runner.writes_in(&server.paths.data);
-    if !server.paths.exists() {
+    let existed = server.paths.exists();
+    if !existed {
         runner.run("create a database", initdb(server))?;
         machine::restore_labels(runner, &server.paths.data)?;
     }
     if !was_running {
         server.start(runner)?;
+    }
+    if existed && server.runs() {
+        advise_checksums(runner, server)?;
     }
     let found =
         if was_running || !runner.is_dry() { Found::asked(server, wish.role)? } else { Found::in_files(server)? };
@@ -97,6 +101,17 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
         }
         create_role(runner, server, wish, found.has_role)
     })
+}
+
+/// Debian's package makes a database without checksums, and they cost least while it is empty.
+fn advise_checksums(runner: &Runner, server: &Server) -> Result<(), Error> {
+    if !server.paths.has_user_data() && server.query("SHOW data_checksums")? == "off" {
+        runner.warn(
+            "this empty database has no data checksums; to have them, stop the server and run pg_checksums --enable \
+             before another node copies it",
+        );
+    }
+    Ok(())
 }
 
 /// A server that `create` will adopt is spared a second restart for `wal_log_hints`.
