@@ -171,6 +171,8 @@ fn reattach(upgrade: &Upgrade) -> io::Result<()> {
     for outside in &upgrade.outside.0 {
         match suffix.as_ref().map(|suffix| beside(&outside.place, suffix)).filter(|aside| is_there(aside)) {
             Some(aside) if outside.tablespace().is_some() => {
+                // The new version may have dropped the tablespace, and somebody its empty directory.
+                make_place(&outside.place)?;
                 for directory in entries(&aside) {
                     rename(&directory, &outside.place.join(directory.file_name().unwrap_or_default()))?;
                 }
@@ -197,8 +199,7 @@ fn reattach(upgrade: &Upgrade) -> io::Result<()> {
 fn leave_empty(upgrade: &mut Upgrade) -> io::Result<()> {
     let home = upgrade.home.clone();
     for place in upgrade.outside.0.iter().map(|outside| &outside.place).chain([&home]) {
-        DirBuilder::new().recursive(true).mode(0o700).create(place).map_err(at(place))?;
-        sync_parent(place)?;
+        make_place(place)?;
     }
     let suffix = upgrade.kept.as_deref().and_then(|kept| kept::suffix(upgrade.plan.new.data(), kept));
     if let Some(linked) = suffix.map(|suffix| beside(&home, &suffix)).filter(|linked| is_there(linked)) {
@@ -212,4 +213,8 @@ fn leave_empty(upgrade: &mut Upgrade) -> io::Result<()> {
     upgrade.phase = Phase::Emptied;
     upgrade.save()?;
     upgrade.withdraw()
+}
+
+fn make_place(place: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(place).and_then(|()| sync_parent(place)).map_err(at(place))
 }

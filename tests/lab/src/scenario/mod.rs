@@ -758,6 +758,7 @@ pub(crate) const ALL: &[Scenario] = &[
     before_upgrade("major_upgrade_of_a_subscriber", versions::major_of_real_data::of_a_subscriber),
     before_upgrade("major_upgrade_loses_the_primary", versions::major_rolled_back::after_loss_at_each_step),
     before_upgrade("major_upgrade_rolled_back", versions::major_rolled_back::with_the_primary),
+    before_upgrade("major_upgrade_rolled_back_twice", versions::major_rolled_back::after_tablespaces_have_changed),
     before_upgrade("major_upgrade_without_room", versions::major::without_room),
     before_upgrade("life_of_a_large_database", life_of_a_large_database::life_of_a_large_database),
     before_upgrade("major_upgrade_cancelled", versions::major_interrupted::cancelled),

@@ -13,7 +13,7 @@ use crate::harness::Lab;
 use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
-use crate::scenario::setup::{only, says};
+use crate::scenario::setup::{everywhere, only, says};
 use crate::wait::{self, Seen};
 
 const ROLLBACK: &str = "pgbaton upgrade --rollback --yes";
@@ -117,4 +117,29 @@ pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     let give_up = format!("{ROLLBACK} --give-up-writes");
     says(lab, &primary, &give_up, 0, &["this gives up whatever PostgreSQL 17 has acknowledged"])?;
     assert_is_as_before()
+}
+
+/// Under the new version the old tablespace is dropped, with its directory, and another is created. Twice in a row.
+pub(crate) fn after_tablespaces_have_changed(lab: &Lab) -> Verdict {
+    const VOLUME: &str = "/var/lib/postgresql/15";
+    let (before, client) = set_up(lab)?;
+    lab.finish(client)?;
+    for _ in 0..2 {
+        let primary = lab.primary()?;
+        assert_is_upgraded(lab, &primary, &before, lab.patient_client()?)?;
+        everywhere(lab, &format!("install -d -m 700 -o postgres {VOLUME}/later"))?;
+        lab.sql(&primary, &format!("create tablespace later location '{VOLUME}/later'"))?;
+        lab.sql(&primary, "alter table orders set tablespace later")?;
+        lab.sql(&primary, "drop tablespace space")?;
+        lab.wait_until_all_caught_up()?;
+        everywhere(lab, &format!("rmdir {VOLUME}/space"))?;
+
+        says(lab, &primary, &format!("{ROLLBACK} --give-up-writes"), 0, &["PostgreSQL 15 runs again"])?;
+
+        lab.wait_for_full_strength_within(LIMIT)?;
+        lab.wait_until_all_in_sync(Rule::Any(1))?;
+        assert_all_run(lab, OLD)?;
+        assert_all_have_the_rows(lab, OLD_PROGRAMS, &before)?;
+    }
+    Ok(())
 }
