@@ -1,7 +1,7 @@
 //! What the data directory is: its version, whether it is empty, and what is missing to run a server on it.
 
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::io::{is_absence, read_small, unreadable};
 use super::layout::{is_in_use, was_abandoned};
@@ -75,6 +75,12 @@ pub fn missing(instance: &Instance) -> Option<String> {
         ));
     }
     missing_program(instance)
+}
+
+/// Names `pg_wal` if it is gone, or if it is a link that leads nowhere.
+pub(crate) fn missing_wal(instance: &Instance) -> Option<PathBuf> {
+    let path = instance.data_directory().join("pg_wal");
+    std::fs::metadata(&path).is_err_and(|error| is_absence(&error)).then_some(path)
 }
 
 /// Names a missing server program. A node without the programs is in the cluster for other resources, or for quorum.

@@ -128,6 +128,23 @@ fn a_request_that_is_interrupted_before_anything_is_moved_is_called_off() {
     assert!(standby.kept_aside().is_empty());
 }
 
+/// A soft error would be retried ten times, and an election waits for each start.
+#[test]
+fn an_instance_that_has_lost_its_wal_directory_fails_for_good_and_is_cloned_on_request() {
+    let (primary, standby) = in_service();
+    standby.crash();
+    call(&standby, "stop").run().expect_code(0);
+    fs::remove_dir_all(standby.data.join("pg_wal")).unwrap();
+    call(&standby, "start").run().expect_code(5).expect_reason("pg_wal is missing").expect_reason("pgbaton reinit");
+    call(&standby, "stop").run().expect_code(0);
+
+    standby.cluster.attributes.set(&format!("pgbaton-{}-request", standby.cluster.resource), "srv2", &order("srv2"));
+    call(&standby, "start").run_to_the_end().expect_code(0);
+    monitor_until_streaming(&standby, &call(&standby, "monitor"));
+    expect_following(&standby, &primary);
+    assert_eq!(standby.kept_aside().len(), 1);
+}
+
 #[test]
 #[ignore = "long"]
 fn a_start_that_would_fail_takes_a_fresh_order_instead() {

@@ -19,7 +19,7 @@ use crate::instance::{Session, restore, upgrade};
 use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
-use crate::policy::rejoin::refusal::StartRefusal::UnfinishedRestore;
+use crate::policy::rejoin::refusal::StartRefusal::{ReinitAdvised, UnfinishedRestore};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
 use crate::types::{ExitCode, Failure, State};
@@ -165,6 +165,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     rejoin::entry::refuse_half_made(cx)?;
     // This action may have filled the directory since it began.
     upgrade::aside::before_start(cx.instance()).map_err(Failure::generic)?;
+    refuse_without_wal(cx)?;
     // A primary loses the archive status of its WAL only in a power failure.
     let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
     takeover::write_standby_signal(cx, check)?;
@@ -186,6 +187,16 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     let server = launch::spawn(cx.instance(), &launched.options());
     launched.server = Some(server.map_err(Failure::of)?);
     waiting
+}
+
+/// A hard error: Pacemaker would retry any other up to `migration-threshold` times, and an election waits for each start.
+fn refuse_without_wal(cx: &Context) -> Result<(), Failure> {
+    let Some(wal) = data_directory::missing_wal(cx.instance()) else { return Ok(()) };
+    let why = format!(
+        "{} is missing, or its volume is not mounted; if it is lost, clone the instance with 'pgbaton {ReinitAdvised} NODE'",
+        wal.display()
+    );
+    Err(Failure::new(ExitCode::NotInstalled, why))
 }
 
 fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
