@@ -22,6 +22,7 @@
 ##   campaign         random faults: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
 ##   campaign-commands  random commands in a row, at once and beside faults: SEED, COMMANDS, SYNC, PGBOUNCER
 ##   campaign-sites   random faults, swaps and activations of two sites: SEED, FAULTS
+##   campaign-lasting faults that stay, and only the advice of status: SEED, FAULTS on each of three clusters
 ##   bench            pgbaton beside two other agents, Patroni and Pacemaker alone; EARLIER=COMMIT
 ##                    adds that version, SYNC=on adds sync=on, GOALS=1 runs only goals and charts
 ##
@@ -262,6 +263,15 @@ campaign-commands: lab-ready
 campaign-sites: lab-ready
 	@status=0; $(LAB) $@ --install $(DEB) $(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) || status=$$?; \
 		$(LAB) down; exit $$status
+
+# Each round wrecks its cluster, so it is a scenario of its own.
+CLUSTERS ?= two two_and_a_device three
+.PHONY: campaign-lasting
+campaign-lasting: lab-ready
+	@status=0; export LAB_SEED=$(or $(SEED),$$(date +%s)); echo "lasting faults with seed $$LAB_SEED"; \
+		for round in $$(seq 0 $$(($(or $(FAULTS),16) - 1))); do echo "LAB_ROUND=$$round"; \
+			LAB_ROUND=$$round $(LAB) scenario --install $(DEB) $(CLUSTERS:%=lasting_fault_of_%) || status=1; \
+		done; $(LAB) down; exit $$status
 
 # The commits that clusters may be running, the newest first. The scenarios that upgrade begin with RELEASED; only they need
 # git's history. Each commit is built once, and without LTO, which would take minutes.

@@ -713,6 +713,16 @@ pub(crate) const ALL: &[Scenario] = &[
         ..scenario("gone_primary_of_two", gone_for_good::primary_and_its_bmc)
     },
     scenario("gone_both_standbys", gone_for_good::both_standbys),
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        ..scenario("lasting_fault_of_two", gone_for_good::drawn::round)
+    },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
+        ..scenario("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round)
+    },
+    scenario("lasting_fault_of_three", gone_for_good::drawn::round),
     Scenario { spoils: true, ..scenario("report_without_secrets", operator::report::without_secrets) },
     Scenario { upgrades: true, fresh: true, ..scenario("drain_a_released_node", operator::drain::a_released_node) },
     Scenario {

@@ -1,30 +1,19 @@
 //! Machines that never return. The lab types only what `status` prints, until an ordinary client commits.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+mod administrator;
+pub(super) mod drawn;
 
-use serde_json::Value;
+use std::time::Duration;
 
+use self::administrator::{commits, lead_out};
 use super::Verdict;
-use crate::error::{Result, unexpected};
+use crate::error::Result;
 use crate::harness::Lab;
 use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
-use crate::plan::VIP;
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(180);
-/// How long a finding stands before an administrator takes its last resort.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// Commands that only show something.
-const READING: [&str; 6] = [
-    "pgbaton explain",
-    "pgbaton doctor",
-    "corosync-quorumtool -s",
-    "stonith_admin --history",
-    "journalctl",
-    "crm_resource --why",
-];
 
 /// Both lose power, and Corosync waits for the other before it has quorum. The BMC has gone with the machine.
 pub(super) fn primary_of_two_boots_alone(lab: &Lab) -> Verdict {
@@ -86,13 +75,7 @@ fn write_synchronously(lab: &Lab) -> Result<crate::harness::Client> {
 /// The `rebooted` nodes lose power at the same time, and boot.
 fn lose_with_bmc(lab: &Lab, gone: &[&str], rebooted: &[&str]) -> Verdict {
     lab.declare_wreck("machines are gone for good");
-    for node in gone {
-        let device = format!("fence_{node}");
-        lab.run_somewhere(&["crm_resource", "-r", &device, "--set-parameter", "plug", "--parameter-value", "nowhere"])?;
-        lab.expect_failures_of(&device, "start");
-        lab.expect_failures_of(&device, "monitor");
-    }
-    lab.wait_until_idle()?;
+    lose_bmcs(lab, gone)?;
     lab.flush_disks();
     gone.iter().chain(rebooted).try_for_each(|node| lab.power_off(node))?;
     rebooted.iter().try_for_each(|node| lab.power_on(node))?;
@@ -103,45 +86,14 @@ fn lose_with_bmc(lab: &Lab, gone: &[&str], rebooted: &[&str]) -> Verdict {
     })
 }
 
-/// Returns the commands that were typed on `here`. One that has had no effect twice is passed over.
-fn lead_out(lab: &Lab, here: &str, gone: &[&str]) -> Result<Vec<String>> {
-    let (end, mut typed, mut since) = (Instant::now() + LIMIT, Vec::<String>::new(), BTreeMap::new());
-    let mut status = Value::Null;
-    while Instant::now() < end {
-        if commits(lab, here) {
-            lab.remark(format!("typed: {}", typed.join("; ")));
-            return Ok(typed);
-        }
-        status = lab.json(here, "status").unwrap_or_default();
-        let mut advice = Vec::new();
-        for issue in status["issues"].as_array().into_iter().flatten() {
-            let command = issue["command"].as_str().unwrap_or_default();
-            let is_possible = !issue["run_on"].as_str().is_some_and(|node| gone.contains(&node));
-            if is_possible && !READING.iter().any(|it| command.starts_with(it)) {
-                advice.push(command.to_owned());
-            }
-            if let Some(resort) = issue["last_resort"]["command"].as_str() {
-                let has_stood = since.entry(resort.to_owned()).or_insert_with(Instant::now).elapsed() >= PATIENCE;
-                advice.extend(has_stood.then(|| resort.replace("accept-loss", "accept-loss --yes")));
-            }
-        }
-        match advice.into_iter().find(|command| typed.iter().filter(|it| *it == command).count() < 2) {
-            Some(command) => {
-                lab.type_in(here, &command)?;
-                typed.push(command);
-                std::thread::sleep(Duration::from_secs(3));
-            }
-            None => std::thread::sleep(Duration::from_secs(1)),
-        }
+fn lose_bmcs(lab: &Lab, nodes: &[&str]) -> Verdict {
+    for node in nodes {
+        let device = format!("fence_{node}");
+        lab.run_somewhere(&["crm_resource", "-r", &device, "--set-parameter", "plug", "--parameter-value", "nowhere"])?;
+        lab.expect_failures_of(&device, "start");
+        lab.expect_failures_of(&device, "monitor");
     }
-    unexpected(format!("no commit after {typed:?}; status has {}", status["issues"]))
-}
-
-fn commits(lab: &Lab, from: &str) -> bool {
-    let insert = format!(
-        "PGCONNECT_TIMEOUT=2 timeout 4 psql -Xqh {VIP} -U client postgres -c 'insert into lab.rows values (0, 0)'"
-    );
-    lab.type_in(from, &insert).is_ok_and(|output| output.code == 0)
+    lab.wait_until_idle()
 }
 
 fn demand_typed(typed: &[String], parts: &[&str]) -> Verdict {
