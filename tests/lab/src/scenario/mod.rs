@@ -69,6 +69,7 @@ mod switchovers_round;
 mod sync;
 mod three_nodes_without_vip;
 mod throttled;
+mod two_nodes;
 mod two_nodes_with_a_quorum_device;
 mod two_of_three_nodes_lost;
 mod two_primaries_without_fencing;
@@ -200,7 +201,7 @@ const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last eight share one cluster.
+/// What `--short` runs, in this order: the promises of the README. All but the last nine share one cluster.
 /// Two labs take them in turns, so that one of them gets both scenarios of two sites.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
@@ -237,6 +238,7 @@ const SHORT: &[&str] = &[
     "sites_disaster",
     "major_upgrade_by_command",
     "readme_from_bare_machines",
+    "two_nodes_from_creation_to_three",
     "moving_in_of_plain_servers",
 ];
 
@@ -723,6 +725,12 @@ pub(crate) const ALL: &[Scenario] = &[
         ..scenario("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round)
     },
     scenario("lasting_fault_of_three", gone_for_good::drawn::round),
+    on_these_machines("two_nodes_from_creation_to_three", two_nodes::without_a_device, fencing::create::THREE),
+    on_these_machines(
+        "two_nodes_and_a_device_from_creation_to_three",
+        two_nodes::with_a_device,
+        fencing::create::THREE_WITH_WITNESS,
+    ),
     Scenario { spoils: true, ..scenario("report_without_secrets", operator::report::without_secrets) },
     Scenario { upgrades: true, fresh: true, ..scenario("drain_a_released_node", operator::drain::a_released_node) },
     Scenario {

@@ -13,19 +13,20 @@ use crate::scenario::setup::{
 };
 
 pub(crate) const FOUR: &[&str] = &["srv1", "srv2", "srv3", "srv4"];
+pub(crate) const THREE: &[&str] = &["srv1", "srv2", "srv3"];
 pub(crate) const TWO: &[&str] = &["srv1", "srv2"];
 pub(crate) const WITH_WITNESS: &[&str] = &["srv1", "srv2", "witness"];
 pub(crate) const THREE_WITH_WITNESS: &[&str] = &["srv1", "srv2", "srv3", "witness"];
-pub(super) const PAGE: &str = include_str!("../../../../../docs/fencing.md");
+pub(crate) const PAGE: &str = include_str!("../../../../../docs/fencing.md");
 const COPY: &str = "pgbaton node prepare --from srv1";
 
-fn prepare(lab: &Lab, packages: &str) -> Verdict {
+pub(crate) fn prepare(lab: &Lab, packages: &str) -> Verdict {
     install_packages(lab, &format!("postgresql {packages}"))?;
     let others = lab.nodes()[1..].join(", ");
     type_in(lab, &format!("# On srv1:\npgbaton node prepare --address 192.0.2.100\n\n# On {others}:\n{COPY}"), "")
 }
 
-fn begin_to_serve(lab: &Lab) -> Verdict {
+pub(crate) fn begin_to_serve(lab: &Lab) -> Verdict {
     assert_is_well(lab)?;
     let_the_client_in(lab)?;
     lab.wait_until_all_in_sync(Rule::Any(1))
