@@ -193,6 +193,14 @@ const fn on_these_machines(name: &'static str, tell: fn(&Lab) -> Verdict, nodes:
     Scenario { nodes: Some(nodes), ..on_bare_machines(name, tell) }
 }
 
+const fn on_two_nodes(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { nodes: Some(two_nodes_with_a_quorum_device::NODES), ..scenario(name, tell) }
+}
+
+const fn with_quorum_device(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { example: Some(two_nodes_with_a_quorum_device::EXAMPLE), ..on_two_nodes(name, tell) }
+}
+
 const fn on_xfs(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { disks: Some(Disks::Xfs), ..scenario(name, tell) }
 }
@@ -676,54 +684,23 @@ pub(crate) const ALL: &[Scenario] = &[
         defaults: true,
         ..scenario("convert_from_the_shell_agent", operator::convert::convert)
     },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("two_nodes_with_a_quorum_device", two_nodes_with_a_quorum_device::two_nodes_with_a_quorum_device)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("sync_two_nodes_device_boots_alone", sync::primary_lost::two_nodes_device_boots_alone)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("drain_one_of_two", operator::drain::one_of_two)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("accept_loss_after_booting_alone", operator::accept_loss::after_booting_alone)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("accept_loss_after_the_primary_boots_alone", operator::accept_loss::after_the_primary_boots_alone)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("gone_quorum_device_and_standby", gone_for_good::quorum_device_and_standby)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        ..scenario("gone_standby_of_two_after_a_power_loss", gone_for_good::primary_of_two_boots_alone)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        ..scenario("gone_primary_of_two", gone_for_good::primary_and_its_bmc)
-    },
+    with_quorum_device(
+        "two_nodes_with_a_quorum_device",
+        two_nodes_with_a_quorum_device::two_nodes_with_a_quorum_device,
+    ),
+    with_quorum_device("sync_two_nodes_device_boots_alone", sync::primary_lost::two_nodes_device_boots_alone),
+    with_quorum_device("drain_one_of_two", operator::drain::one_of_two),
+    with_quorum_device("accept_loss_after_booting_alone", operator::accept_loss::after_booting_alone),
+    with_quorum_device(
+        "accept_loss_after_the_primary_boots_alone",
+        operator::accept_loss::after_the_primary_boots_alone,
+    ),
+    with_quorum_device("gone_quorum_device_and_standby", gone_for_good::quorum_device_and_standby),
+    on_two_nodes("gone_standby_of_two_after_a_power_loss", gone_for_good::primary_of_two_boots_alone),
+    on_two_nodes("gone_primary_of_two", gone_for_good::primary_and_its_bmc),
     scenario("gone_both_standbys", gone_for_good::both_standbys),
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        ..scenario("lasting_fault_of_two", gone_for_good::drawn::round)
-    },
-    Scenario {
-        nodes: Some(two_nodes_with_a_quorum_device::NODES),
-        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..scenario("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round)
-    },
+    on_two_nodes("lasting_fault_of_two", gone_for_good::drawn::round),
+    with_quorum_device("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round),
     scenario("lasting_fault_of_three", gone_for_good::drawn::round),
     on_these_machines("two_nodes_from_creation_to_three", two_nodes::without_a_device, fencing::create::THREE),
     on_these_machines(
