@@ -4,11 +4,8 @@ use std::net::{IpAddr, ToSocketAddrs};
 
 use super::machine;
 use crate::operator::error::{Error, refused};
-use crate::policy::setup::corosync;
+use crate::policy::setup::corosync::{self, MOST_FURTHER_LINKS};
 use crate::types::NodeName;
-
-/// Kronosnet numbers its links from 0 to 7.
-const MOST_FURTHER_LINKS: usize = 7;
 
 // clap would show a doc comment as the command's description.
 #[derive(Clone, Debug, Default, clap::Args)]

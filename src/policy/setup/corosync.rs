@@ -5,6 +5,9 @@ use crate::types::NodeName;
 /// See "Corosync" in docs/setup.md.
 pub(crate) const TOKEN: u32 = 1000;
 
+/// Kronosnet numbers its links from 0 to 7.
+pub(crate) const MOST_FURTHER_LINKS: usize = 7;
+
 /// The transport for one link by unicast, given the output of `corosync -v`. Corosync 2, as in SLES 15, would take
 /// `knet` for multicast.
 pub(crate) fn transport(version: &str) -> &'static str {
@@ -27,14 +30,14 @@ pub(crate) fn is_plain(file: &str) -> bool {
 }
 
 /// The numbers of the links beside the first, which need not be consecutive.
-fn link_numbers(file: &str) -> Vec<u8> {
-    (1..8).filter(|number| find(file, &format!("ring{number}_addr")).is_some()).collect()
+fn link_numbers(file: &str) -> Vec<usize> {
+    (1..=MOST_FURTHER_LINKS).filter(|number| find(file, &format!("ring{number}_addr")).is_some()).collect()
 }
 
 /// The other nodes' addresses on all links.
 pub(crate) fn addresses_without(file: &str, nodes: &[NodeName]) -> Vec<String> {
     let others = nodes.iter().fold(file.to_owned(), |text, node| without(&text, node));
-    let of_line = |line| (0..8).find_map(|number| value(line, &format!("ring{number}_addr")));
+    let of_line = |line| (0..=MOST_FURTHER_LINKS).find_map(|number| value(line, &format!("ring{number}_addr")));
     others.lines().filter_map(of_line).map(str::to_owned).collect()
 }
 
@@ -89,7 +92,8 @@ fn with_in_quorum(file: &str, addition: &str) -> String {
 
 /// The node comes last, with the next id, and these addresses on the further links.
 pub(crate) fn with(file: &str, node: &NodeName, links: &[String]) -> String {
-    let numbers = Some(link_numbers(file)).filter(|it| !it.is_empty()).unwrap_or_else(|| (1..8).collect());
+    let numbers =
+        Some(link_numbers(file)).filter(|it| !it.is_empty()).unwrap_or_else(|| (1..=MOST_FURTHER_LINKS).collect());
     let links = numbers.iter().zip(links).map(|(number, host)| format!("        ring{number}_addr: {host}\n"));
     let links = links.collect::<Vec<_>>().concat();
     let mut parts = parts_without(file, node);
