@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::report::Report;
 use crate::operator::schedule;
 use crate::operator::site;
+use crate::policy::findings::sheet::LastResort;
 use crate::policy::findings::views::Found;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::pacemaker::Member;
@@ -61,13 +62,18 @@ fn drain(drain: &Drain) -> Value {
     json!({"node": drain.node.as_str(), "since": drain.since.to_string(), "by": drain.by})
 }
 
+fn last_resort(resort: &LastResort) -> Value {
+    let node = resort.on.as_ref().map(ToString::to_string);
+    json!({"condition": resort.condition, "command": resort.command, "run_on": node})
+}
+
 fn issue(issue: &Found) -> Value {
     json!({
         "id": issue.row.id,
         "severity": issue.finding.grade.word(),
         "message": issue.finding.cause.as_str(),
         "command": issue.finding.command(),
-        "last_resort": issue.finding.last_resort.as_ref().map(|it| json!({"condition": it.condition, "command": it.command})),
+        "last_resort": issue.finding.last_resort.as_ref().map(last_resort),
         "run_on": issue.finding.on.as_ref().map(ToString::to_string),
     })
 }

@@ -33,7 +33,8 @@ pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
         out.command(&label, finding.command().unwrap_or_default());
         if let Some(resort) = &finding.last_resort {
             out.labelled(Tone::Plain, "  ", &format!("as a last resort, and only if {}:", resort.condition));
-            out.command("    ", &resort.command);
+            let label = resort.on.as_ref().map_or("    ".to_owned(), |node| format!("    on {node}: "));
+            out.command(&label, &resort.command);
         }
     }
     if !report.ignored.is_empty() {

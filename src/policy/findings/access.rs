@@ -8,7 +8,7 @@ use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::policy::listening;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::overview::unreachable;
-use crate::types::{NodeName, Role, excerpt, listed};
+use crate::types::{NodeName, Role, SharedSettings, excerpt, listed};
 
 const REPAIR: &str = "check its network and firewall";
 
@@ -114,6 +114,9 @@ pub(super) fn standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 pub(super) fn connections(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const HOLDERS: &str = "SELECT usename, datname, state, count(*) FROM pg_stat_activity GROUP BY 1, 2, 3";
+    // A monitor's session is idle between two statements.
+    const END_IDLE: &str = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE state ~ $$^idle$$ \
+         AND application_name <> $$pgbaton$$";
     let (primary, admission) = admission(facts)?;
     if admission.is_full() {
         let cause = format!(
@@ -121,12 +124,14 @@ pub(super) fn connections(facts: &Facts, sheet: &mut Sheet) -> Checked {
              or raise it",
             admission.allowed
         );
-        sheet.error(cause).on(primary).see(cures::psql(facts, &[HOLDERS]));
+        let finding = sheet.error(cause).on(primary);
+        let condition = "all idle sessions may be ended, which rolls back their open transactions";
+        finding.last_resort_on(primary, condition, cures::psql(facts, &[END_IDLE]));
+        finding.see(cures::psql(facts, &[HOLDERS]));
     }
     Ok(())
 }
 
-/// No cure is offered: somebody may have stopped the writes on purpose.
 pub(super) fn read_only(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const PLACE: &str = "SELECT name, source, sourcefile FROM pg_settings WHERE name ~ $$_read_only$$";
     let (primary, admission) = admission(facts)?;
@@ -134,9 +139,21 @@ pub(super) fn read_only(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let cause = format!(
             "writes on {primary} fail: default_transaction_read_only is on in all databases; turn it off where it is set"
         );
-        sheet.error(cause).on(primary).see(cures::psql(facts, &[PLACE]));
+        let finding = sheet.error(cause).on(primary);
+        finding.last_resort_on(primary, "nobody has stopped the writes on purpose", allow_writes(facts));
+        finding.see(cures::psql(facts, &[PLACE]));
     }
     Ok(())
+}
+
+/// `ALTER SYSTEM` would leave a shared value in force on the next primary.
+fn allow_writes(facts: &Facts) -> String {
+    const NAME: &str = "default_transaction_read_only";
+    let shared: SharedSettings = facts.parameters.settings.parse().unwrap_or_default();
+    if shared.values().contains_key(NAME) {
+        return facts.own(&format!("settings unset {NAME}"));
+    }
+    cures::alter_system(facts, NAME, "off")
 }
 
 fn admission(facts: &Facts) -> Result<(&NodeName, &Admission), Skip> {

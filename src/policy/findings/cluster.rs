@@ -191,7 +191,11 @@ pub(super) fn explain_stop(facts: &Facts, id: &str, effect: &str, sheet: &mut Sh
         Some(failure @ FailedAction { action, node, reason, .. }) => {
             sheet.error(format!("{effect}: its {action} failed on {node}: {reason}")).cure(cures::clean_up(failure));
         }
-        None => sheet.error(effect).see(format!("crm_resource --why -r {}", for_shell(id))),
+        None => {
+            let finding = sheet.error(effect);
+            finding.last_resort("it is disabled or banned, and nobody wants that any more", cures::enable(id));
+            finding.see(format!("crm_resource --why -r {}", for_shell(id)));
+        }
     }
 }
 
@@ -209,9 +213,17 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
     };
     let cause = with_reason(facts, primary, format!("synchronous commits on {}: {what}", primary.name));
     let finding = sheet.add(grade, cause).on(&primary.name);
-    if grade == Grade::Error && facts.parameters.sync() == Ok(SyncMode::Strict) {
-        let condition = "no standby can be brought back, and commits may be on one node alone";
-        finding.last_resort(condition, cures::set_parameter(facts, "sync", "on"));
+    let condition = "no standby can be brought back, and commits may be on one node alone";
+    match (grade, facts.parameters.sync()) {
+        (Grade::Error, Ok(SyncMode::Strict)) => {
+            finding.last_resort(condition, cures::set_parameter(facts, "sync", "on"));
+        }
+        (Grade::Error, Ok(SyncMode::Off)) => {
+            let command = cures::alter_system(facts, "synchronous_standby_names", "");
+            finding.last_resort_on(&primary.name, condition, command);
+        }
+        // With `sync=on` the agent stops waiting by itself.
+        _ => {}
     }
     finding.see(cures::agents_log(facts));
     Ok(())

@@ -55,6 +55,17 @@ pub(crate) fn set_property(name: &str, value: &str) -> String {
     format!("crm_attribute --name {name} --update {value}")
 }
 
+/// Lets a resource run again that `pcs resource disable` or `ban` has stopped.
+pub(super) fn enable(id: &str) -> String {
+    let id = for_shell(id);
+    format!("crm_resource --clear -r {id} && crm_resource -r {id} --meta --delete-parameter target-role")
+}
+
+/// Overrides a setting on the node that it is typed on.
+pub(super) fn alter_system(facts: &Facts, name: &str, value: &str) -> String {
+    psql(facts, &[&format!("ALTER SYSTEM SET {name} = $${value}$$"), "SELECT pg_reload_conf()"])
+}
+
 /// Changes one attribute of an element in the CIB, and leaves its others alone.
 pub(crate) fn modify(tag: &str, id: &str, name: &str, value: &str) -> String {
     format!("cibadmin --modify --xml-text {}", for_shell(&element(tag, &[("id", id), (name, value)], "")))

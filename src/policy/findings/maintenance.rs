@@ -5,7 +5,7 @@ use super::facts::Facts;
 use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
 use crate::policy::doctor::facts::get;
 use crate::policy::overview::definition::Operation;
-use crate::policy::overview::outlook::interruption;
+use crate::policy::overview::outlook::{interruption, unwatched_loss};
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{Role, is_true};
 
@@ -102,6 +102,10 @@ fn unless_harmful<'a>(
         return finding;
     };
     let finding = sheet.add(grade, format!("{cause}; finish or undo the work before you end that: {harm}"));
+    // Clients have nothing to lose then but the last commits, and no other way to a primary.
+    if unwatched_loss(&facts.overview).is_some() {
+        finding.last_resort("that node is gone for good, and its last commits may be lost", cure);
+    }
     finding.see(READ_OPERATIONS);
     finding
 }

@@ -62,8 +62,9 @@ pub(crate) struct Finding {
 pub(crate) struct LastResort {
     /// The words after "only if".
     pub(crate) condition: String,
-    /// It is typed on the node that has printed it.
     pub(crate) command: String,
+    /// The node to type it on. Otherwise that is the one that has printed it, since the finding's own may be gone.
+    pub(crate) on: Option<NodeName>,
 }
 
 /// The nodes that a finding is about.
@@ -110,7 +111,12 @@ impl Finding {
     }
 
     pub(crate) fn last_resort(&mut self, condition: impl Into<String>, command: impl Into<String>) {
-        self.last_resort = Some(LastResort { condition: condition.into(), command: command.into() });
+        self.last_resort = Some(LastResort { condition: condition.into(), command: command.into(), on: None });
+    }
+
+    /// The same for a command that reaches only the server of its own node.
+    pub(crate) fn last_resort_on(&mut self, node: &NodeName, condition: impl Into<String>, command: String) {
+        self.last_resort = Some(LastResort { condition: condition.into(), command, on: Some(node.clone()) });
     }
 
     /// The line to type next.

@@ -85,7 +85,12 @@ pub(super) fn silence(facts: &Facts, sheet: &mut Sheet) -> Checked {
     match &view.other {
         Ok(_) => {}
         Err(Silence::NotAsked(_)) if !is_standby || is_recent || overview.source == Source::File => {}
-        Err(_) => _ = sheet.add(if is_standby { Grade::Error } else { Grade::Warning }, other_in_words(view, overview)),
+        Err(_) if is_standby => {
+            let condition = "you have made sure that the other site is down, and stays down";
+            let finding = sheet.error(other_in_words(view, overview));
+            finding.last_resort(condition, facts.own("site activate --other-site-is-lost"));
+        }
+        Err(_) => _ = sheet.warn(other_in_words(view, overview)),
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ fn refusal(facts: &Facts, operation: Operation<'_>) -> &'static str {
 }
 
 #[test]
-fn commits_that_wait_under_strict_sync_have_a_last_resort() {
+fn commits_that_would_wait_for_ever_have_a_last_resort() {
     let waits: Change = |it| it.status.members[0].state = Some("primary, commits wait".to_owned());
     let strict: Change = |it| _ = it.definition.values.insert("sync".into(), "strict".into());
     let resort = |changes: &[Change]| {
@@ -45,7 +45,8 @@ fn commits_that_wait_under_strict_sync_have_a_last_resort() {
         issue.finding.last_resort.map(|resort| resort.command)
     };
     assert!(resort(&[waits, strict]).unwrap().ends_with("--set-parameter sync --parameter-value on"));
-    assert_eq!(resort(&[waits]), None);
+    assert!(resort(&[waits]).unwrap().contains("ALTER SYSTEM SET synchronous_standby_names"));
+    assert_eq!(resort(&[waits, |it| _ = it.definition.values.insert("sync".into(), "on".into())]), None);
 }
 
 #[test]
