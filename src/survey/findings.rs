@@ -92,6 +92,7 @@ pub(crate) fn for_status(
     facts.reachability = unreachable::current(&facts.overview, reachability);
     facts.closed = access::closed_addresses(&facts);
     add_this_machine(&mut facts, share(5));
+    facts.paused_by_hand = super::pause::paused_by_hand(&facts.overview, share(3));
     let of_servers =
         || concurrently(|| access::silent_ports(&facts, deadline), || access::admission(&facts.overview, share(5)));
     ((facts.silent_ports, facts.admission), facts.forewarnings) =

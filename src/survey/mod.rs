@@ -16,6 +16,7 @@ pub mod monitoring;
 pub(crate) mod next_start;
 pub mod node;
 pub mod overview;
+mod pause;
 pub mod peers;
 pub(crate) mod pgbouncer;
 pub mod position;

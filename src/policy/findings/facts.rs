@@ -70,6 +70,8 @@ pub(crate) struct Facts {
     pub(crate) closed: Vec<IpAddr>,
     /// The nodes whose server has not answered in time, and whose port does not answer this node at all.
     pub(crate) silent_ports: Vec<NodeName>,
+    /// The standbys on which `pg_wal_replay_resume()` is known to be harmless.
+    pub(crate) paused_by_hand: Vec<NodeName>,
     pub(crate) reachability: Reachability,
     pub(crate) admission: Known<Admission>,
     pub(crate) quorum_device: Option<QuorumDevice>,
@@ -174,6 +176,7 @@ impl Facts {
             binds_nonlocal: false,
             closed: Vec::new(),
             silent_ports: Vec::new(),
+            paused_by_hand: Vec::new(),
             reachability: Reachability::default(),
             admission: Err("the primary was not asked".to_owned()),
             quorum_device: None,

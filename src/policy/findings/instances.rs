@@ -157,13 +157,19 @@ pub(super) fn stopped(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-/// A restart ends every kind of pause. `pg_wal_replay_resume()` would promote a server at its recovery target.
+/// A restart ends every kind of pause, and the readers' sessions. `pg_wal_replay_resume()` would promote a server at
+/// its recovery target.
 pub(super) fn paused_replay(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     only_if(upstream(facts).is_some())?;
     for member @ Member { name, .. } in online(facts).filter(|it| facts.overview.is_paused(it)) {
         let cause = with_reason(facts, member, format!("replay is paused on {name}"));
-        sheet.warn(cause).about(name).cure(facts.own(&format!("restart {name}")));
+        let finding = sheet.warn(cause).about(name);
+        if facts.paused_by_hand.contains(name) {
+            finding.on(name).cure(cures::psql(facts, &["SELECT pg_wal_replay_resume()"]));
+        } else {
+            finding.cure(facts.own(&format!("restart {name}")));
+        }
     }
     Ok(())
 }

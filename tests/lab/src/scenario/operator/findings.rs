@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
+use crate::harness::sites::demand;
 use crate::scenario::Verdict;
 
 const PROMOTION: Duration = Duration::from_secs(90);
@@ -42,6 +43,7 @@ pub(crate) fn listen_addresses(lab: &Lab) -> Verdict {
 pub(crate) fn causes_on_another_node(lab: &Lab) -> Verdict {
     let [_, here, other] = lab.cast()?;
     lab.sql(&other, "select pg_wal_replay_pause()")?;
+    let postmaster = lab.postmaster(&other)?;
     lab.cure_issue(&here, "replay-paused", &["pg_wal_replay_pause()"])?;
 
     lab.configure(&other, &format!("primary_conninfo = 'host=192.0.2.100 user=nobody application_name={other}'"))?;
