@@ -47,6 +47,11 @@ const PLAIN_STANDBYS: &str = "select string_agg(distinct application_name, ', ')
      from pg_stat_replication join pg_stat_ssl using (pid) join pg_stat_gssapi using (pid) \
      where not ssl and not encrypted and client_addr is not null and state in ('catchup', 'streaming')";
 
+/// Each setting that is the same for all sessions, as `name=hash`, and the names that a file sets. A value may be secret.
+const ALL_SETTINGS: &str = "select string_agg(name || '=' || hashtext(setting), ' ') as hashed_settings, \
+     string_agg(name, ' ') filter (where source = 'configuration file') as configured_settings \
+     from pg_settings where source in ('default', 'configuration file')";
+
 /// The functions that `pg_rewind` needs and this role may not call, and `TEMP` if it lacks that before version 14.
 #[must_use]
 pub fn rewind_rights() -> String {
@@ -65,7 +70,8 @@ pub fn statements(version: u32) -> Vec<String> {
     let names = SETTINGS.iter().filter(|(_, since)| *since <= version).map(|(name, _)| name).chain(&SIZES);
     names
         .map(|name| format!("SHOW {name}"))
-        .chain([ARCHIVER.to_owned(), SLOTS.to_owned(), PLAIN_STANDBYS.to_owned(), checkpoint(version)])
+        .chain([ARCHIVER, SLOTS, PLAIN_STANDBYS, ALL_SETTINGS].map(str::to_owned))
+        .chain([checkpoint(version)])
         .collect()
 }
 

@@ -73,6 +73,11 @@ impl SharedSettings {
         Ok(())
     }
 
+    /// Whether a setting is left to each node, like its port or its `primary_conninfo`.
+    pub(crate) fn is_left_to_nodes(name: &str) -> bool {
+        objection_to_name(name).is_some()
+    }
+
     /// Removes a name, and returns whether it was there.
     pub fn unset(&mut self, name: &str) -> bool {
         self.0.remove(&name.to_ascii_lowercase()).is_some()
@@ -152,6 +157,10 @@ fn objection(name: &str, value: &str) -> Option<&'static str> {
     if name == "full_page_writes" && is_on(value) {
         return None;
     }
+    objection_to_name(name)
+}
+
+fn objection_to_name(name: &str) -> Option<&'static str> {
     let matches = |pattern: &str| match pattern.split_once('*') {
         Some((begin, end)) => name.starts_with(begin) && name.ends_with(end),
         None => name == pattern,

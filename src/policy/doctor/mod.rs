@@ -23,6 +23,7 @@ pub(crate) mod replication;
 pub(crate) mod site;
 #[cfg(test)]
 pub(crate) mod tests;
+pub(crate) mod unequal_settings;
 pub(crate) mod unlogged;
 pub(crate) mod zones;
 

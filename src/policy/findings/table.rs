@@ -13,7 +13,7 @@ use super::{
 };
 use crate::policy::doctor::{
     clients, corosync, fencing, former_manager, hba, node, operations, pacemaker, pgbouncer, postgresql, replication,
-    site, unlogged, zones,
+    site, unequal_settings, unlogged, zones,
 };
 
 const CONSTRAINTS: Check = check("constraints", "no constraint left by a move or ban");
@@ -225,6 +225,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("standby-settings", postgresql::standby_settings, "the five standby settings equal on all nodes")
         .forbids(&[TakeOver])
         .unless_ignored(),
+    setup("unequal-settings", unequal_settings::between_nodes, "the same settings on all nodes"),
     setup("rewindable", postgresql::rewindable, "checksums or wal_log_hints, and full_page_writes"),
     setup("fsync", postgresql::fsync, "fsync on"),
     setup("slot-bound", postgresql::slot_bound, "a max_slot_wal_keep_size"),

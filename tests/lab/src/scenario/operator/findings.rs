@@ -45,6 +45,12 @@ pub(crate) fn causes_on_another_node(lab: &Lab) -> Verdict {
     lab.sql(&other, "select pg_wal_replay_pause()")?;
     let postmaster = lab.postmaster(&other)?;
     lab.cure_issue(&here, "replay-paused", &["pg_wal_replay_pause()"])?;
+    demand(lab.postmaster(&other)? == postmaster, "a pause by hand was ended by a restart")?;
+
+    lab.sql(&other, "alter system set work_mem = '77MB'")?;
+    lab.expect(&here, &format!("pgbaton reload {other}"), &[0])?;
+    lab.wait_for_findings(&here, &["note unequal-settings work_mem differs on"])?;
+    lab.sql(&other, "alter system reset work_mem")?;
 
     lab.configure(&other, &format!("primary_conninfo = 'host=192.0.2.100 user=nobody application_name={other}'"))?;
     lab.wait_for_issue(&here, "not-streaming", &["its WAL receiver fails", "nobody"])?;
