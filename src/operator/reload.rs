@@ -62,6 +62,10 @@ fn reload_all(options: &Options, arguments: &Arguments) -> Outcome {
         course::begin(arguments.yes || !may_restart_others, "The primary will be promoted again.", "yes")?;
     }
 
+    if !context.definition.parameters().hba.is_empty() {
+        let edit = format!("{} hba edit", context.program());
+        context.out.say(&format!("pg_hba.conf is shared, so a change by hand is undone; use {edit}"));
+    }
     let (mut steps, mut objects) = (Vec::new(), Vec::new());
     for member in members {
         // What has harmed one server, such as a rule that shuts the agent out, would harm the next.

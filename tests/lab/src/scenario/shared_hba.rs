@@ -40,6 +40,7 @@ pub(crate) fn shared_hba(lab: &Lab) -> Verdict {
     [&primary, &away].iter().try_for_each(|node| types(&login(node), 2, &["rejects connection"]))?;
     lab.wait_for_grade(&standby, &["hba"], "ok")?;
     types("pgbaton hba >/root/rules && pgbaton hba set /root/rules", 0, &["stored already"])?;
+    types(&format!("pgbaton reload {standby}"), 0, &["a change by hand is undone"])?;
     types("pgbaton hba unset --yes", 0, &["- host shop app", &format!("{away}: own file")])?;
     types(&login(&primary), 0, &[])?;
     lab.assert_primary(&primary)?;
