@@ -3,7 +3,7 @@
 //! The node's own agent does the work, so ending this command does not end the clone. An order that no agent has taken
 //! lapses after a minute.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
@@ -24,10 +24,13 @@ use crate::policy::overview::reinit::{Permit, is_steady, judge_with};
 use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{NodeName, NodeOrder, NodeTask, Reply};
+use crate::types::{NodeName, NodeOrder, NodeTask, Reply, span};
 
 /// How long a node may take to reply.
 const REPLY: Duration = Duration::from_secs(VALID_FOR);
+
+/// After how long an unchanged state is printed again. A clone from a backup tells no progress.
+const REMINDER: Duration = Duration::from_secs(10);
 
 /// Replace a standby's data by a new copy; the old data is kept aside
 #[derive(Debug, clap::Args)]
@@ -252,6 +255,7 @@ impl Plan {
 /// Prints each state of the node until it streams.
 fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), Error> {
     let (mut pace, mut shown) = (Pace::up_to(Duration::from_secs(2)), String::new());
+    let (mut since, mut next_reminder) = (Instant::now(), REMINDER);
     loop {
         let (state, has_failed) = match look(context, node) {
             Err(error) if error.exit == Exit::CannotTell => {
@@ -269,7 +273,11 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
         };
         if state != shown {
             context.out.step(&format!("{node}: {state}"));
-            shown = state;
+            (shown, since, next_reminder) = (state, Instant::now(), REMINDER);
+        } else if since.elapsed() >= next_reminder {
+            context.out.step(&format!("{node}: {state}, for {} now", span(next_reminder)));
+            // A restore may take hours.
+            next_reminder += next_reminder.min(30 * REMINDER);
         }
         if has_failed {
             let cure = format!("the reason is in its log: journalctl -t 'pgbaton({})'", context.definition.resource);
