@@ -31,7 +31,9 @@ pcs -f "$cib" resource create pgsql-ping ocf:pacemaker:ping name=pgsql-ping host
 
 # A node that reaches only itself is not the primary; the loss of the gateway alone moves nothing. The rule is only for
 # the role, since nobody could fetch WAL from a stopped instance.
-pcs -f "$cib" constraint location pgsql-clone rule role=Promoted score=-INFINITY \
-    defined pgsql-ping and pgsql-ping lt integer 2
+rule=(defined pgsql-ping and pgsql-ping lt integer 2)
+# pcs 0.12 takes a rule as one argument, and earlier versions as several.
+[[ $(pcs --version) == 0.1[01].* ]] || rule=("${rule[*]}")
+pcs -f "$cib" constraint location pgsql-clone rule role=Promoted score=-INFINITY "${rule[@]}"
 
 pcs cluster cib-push "$cib" diff-against="$cib.before"

@@ -33,6 +33,7 @@ fi
 
 # Pacemaker stops a deleted resource wherever its probe has failed, and fences the node if that fails too. So it is told
 # to leave such resources alone until it has forgotten the probes. An interrupted run may have had another agent.
+# Pacemaker 3.0.2 deprecates that property without a successor, and logs a warning while it is false.
 take_out() {
     local orphans=(crm_attribute --type crm_config --name stop-orphan-resources) before id remembered
     before=$("${orphans[@]}" --query --quiet 2>/dev/null || true)

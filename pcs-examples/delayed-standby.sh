@@ -15,9 +15,13 @@ if [ "$(sql 'select pg_is_in_recovery()')" != t ]; then
     exit 1
 fi
 
+rule=(defined delayed)
+# pcs 0.12 takes a rule as one argument, and earlier versions as several.
+[[ $(pcs --version) == 0.1[01].* ]] || rule=("${rule[*]}")
+
 # The cluster comes first, so that the node is never both late and in use. One rule serves all delayed nodes.
 if ! cibadmin --query --xpath "//rsc_location[@id='pgsql-delayed']" >/dev/null 2>&1; then
-    pcs constraint location pgsql-clone rule constraint-id=pgsql-delayed role=Promoted score=-INFINITY defined delayed
+    pcs constraint location pgsql-clone rule constraint-id=pgsql-delayed role=Promoted score=-INFINITY "${rule[@]}"
 fi
 pcs node attribute "$NODE" delayed=yes pgbaton-pgsql-sync=no
 

@@ -20,7 +20,9 @@ pcs -f "$cib" resource create pgsql-read ocf:heartbeat:IPaddr2 ip="$READ_VIP" ci
 # A standby's state is "streaming" while it has a stream, is not paused, and has at most 64 MB to replay. The primary gives
 # it a negative score when it lacks more than maxlag, or is disconnected. delayed-standby.sh sets the attribute "delayed".
 # There is no colocation with the Unpromoted role: `pgbaton switchover` refuses a plan in which a resource stops.
-pcs -f "$cib" constraint location pgsql-read rule score=-INFINITY \
-    not_defined pgsql-state or pgsql-state ne streaming or master-pgsql lt integer 0 or defined delayed
+rule=(not_defined pgsql-state or pgsql-state ne streaming or master-pgsql lt integer 0 or defined delayed)
+# pcs 0.12 takes a rule as one argument, and earlier versions as several.
+[[ $(pcs --version) == 0.1[01].* ]] || rule=("${rule[*]}")
+pcs -f "$cib" constraint location pgsql-read rule score=-INFINITY "${rule[@]}"
 
 pcs cluster cib-push "$cib" diff-against="$cib.before"

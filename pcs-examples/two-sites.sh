@@ -111,7 +111,10 @@ pcs -f "$cib" resource create pgsql-vip ocf:heartbeat:IPaddr2 ip="$SITE_ADDRESS"
     op monitor interval=10s
 pcs -f "$cib" constraint colocation add pgsql-vip with Promoted pgsql-clone score=100000
 pcs -f "$cib" constraint colocation add pgsql-vip with pgsql-clone score=INFINITY
-pcs -f "$cib" constraint location pgsql-vip rule score-attribute=master-pgsql defined master-pgsql
+rule=(defined master-pgsql)
+# pcs 0.12 takes a rule as one argument, and earlier versions as several.
+[[ $(pcs --version) == 0.1[01].* ]] || rule=("${rule[*]}")
+pcs -f "$cib" constraint location pgsql-vip rule score-attribute=master-pgsql "${rule[@]}"
 pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-vip symmetrical=false kind=Optional
 pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-vip symmetrical=false kind=Optional
 
