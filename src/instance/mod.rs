@@ -20,6 +20,7 @@ pub mod portrait;
 pub mod position;
 pub(crate) mod prepared;
 pub mod process;
+pub(crate) mod psql;
 pub(crate) mod reconnection;
 pub mod rejoin;
 pub(crate) mod restore;

@@ -11,6 +11,7 @@ use super::files::as_owner;
 use super::process::environment;
 use super::rejoin::source;
 use super::server::{connect, upstream};
+use crate::instance::psql::{self, Format};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::silence_kind::{
@@ -185,7 +186,7 @@ impl Route {
             }
             match psql.args(statements).output(limit) {
                 Ok(output) if output.status.code() == Some(2) => {
-                    let why = cause(&output.stderr);
+                    let why = psql::cause(&output.stderr);
                     // A missing password outranks an earlier refusal: with one, this kind of connection may work.
                     if refusal.is_none() || SilenceKind::of(&why) == SilenceKind::NoPassword {
                         refusal = Some(why);
@@ -207,8 +208,8 @@ impl Route {
         let to = to.with("replication", kind).with("dbname", database).with("connect_timeout", "10");
         // Only here does an empty password outrank that of a service file.
         let to = if self.0.get("password") == Some("") { to.with("password", "") } else { to };
-        let psql = environment::as_server(instance, Program::new(instance.program("psql")).owned_by(&owner));
-        let psql = psql.args(["-XAtqwx0", "-F", "\x1f", "-d", to.expose()]);
+        let psql = environment::as_server(instance, psql::program(instance, &owner, Format::Pairs));
+        let psql = psql.args(["-d", to.expose()]);
         let (database, user, home) = (database.to_owned(), owner.name().to_owned(), owner.home().to_owned());
         let find = move || Ok(source::password_for_replication_only(&to, &database, &user, &home));
         let password =
@@ -237,14 +238,7 @@ fn is_understood(kind: &str, statement: &str) -> bool {
 }
 
 fn answer(printed: &str) -> Answer {
-    let pairs = printed.split('\0').filter_map(|pair| pair.split_once('\x1f'));
-    Answer(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
-}
-
-/// The end of `psql: error: connection to server at "srv2", port 5432 failed: Connection refused`.
-pub(super) fn cause(stderr: &str) -> String {
-    let line = stderr.lines().next().unwrap_or("psql failed").trim_start_matches("psql: error: ");
-    line.split_once(" failed: ").map_or(line, |(_, cause)| cause).trim_start_matches("FATAL:").trim().to_owned()
+    Answer(psql::pairs(printed).into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
 
 /// A connection string for the primary, redirected to `host`.

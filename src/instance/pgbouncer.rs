@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::Instance;
 use super::peer;
 use super::process::environment;
+use crate::instance::psql::{self, Format};
 use crate::parameters::Endpoint;
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::pgbouncer::{Access, Client, Database, Pause, Pooler, QUICK_RETRY, Repair, Target};
@@ -262,8 +263,8 @@ fn order(
 
 fn psql_for(instance: &Instance, owner: &Owner, endpoint: &Endpoint) -> Program {
     let (port, user) = (endpoint.port.unwrap_or(PORT).to_string(), &instance.parameters.pgbouncer_user);
-    environment::as_server(instance, Program::new(instance.program("psql")).owned_by(owner))
-        .args(["-XAqw", "-F", "\x1f", "-R", "\x1e", "-P", "footer=off", "-h", &endpoint.host, "-p", &port, "-U", user])
+    environment::as_server(instance, psql::program(instance, owner, Format::Rows))
+        .args(["-h", &endpoint.host, "-p", &port, "-U", user])
         .args(["-d", &format!("dbname={CONSOLE} application_name=pgbaton options='' connect_timeout=10")])
 }
 
@@ -284,7 +285,7 @@ fn psql<'a>(
             "no password for {user}; put it into {}, with mode 0600",
             owner.home().join(".pgpass").display()
         ))),
-        Ok(output) => Err(ConsoleError::Other(peer::cause(&output.stderr))),
+        Ok(output) => Err(ConsoleError::Other(psql::cause(&output.stderr))),
         Err(ProgramError::Timeout(_)) => Err(ConsoleError::Timeout),
         Err(error) => Err(ConsoleError::Other(error.to_string())),
     }
@@ -365,9 +366,7 @@ impl<'a> Row<'a> {
 }
 
 fn rows(printed: &str) -> Vec<Row<'_>> {
-    let mut records = printed.trim_end_matches('\n').split('\x1e').map(|record| record.split('\x1f'));
-    let names: Vec<_> = records.next().into_iter().flatten().collect();
-    records.map(|values| Row(names.iter().copied().zip(values).collect())).collect()
+    psql::rows(printed).into_iter().map(|columns| Row(columns.into_iter().collect())).collect()
 }
 
 struct Tables<'a> {

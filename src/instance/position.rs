@@ -16,8 +16,9 @@ use super::server::session::Session;
 use super::wal::gap;
 use super::wal::reach::{self, end_by_files, segment_by_title, timeline_of_segment};
 use super::wal::records::Kind;
+use crate::instance::psql::{self, Format};
 use crate::policy::wal_end::{Facts, Known, Usable, is_wait_for_wal, known, to_replay, usable, with_reason_against};
-use crate::sys::{Deadline, Program};
+use crate::sys::Deadline;
 use crate::types::{Lsn, Position, Reach, Timeline, Vote};
 
 /// Two statements, because no order is guaranteed within one. The wait event comes first: a startup process that waits
@@ -160,8 +161,8 @@ fn identify_system(instance: &Instance, deadline: Deadline) -> Result<Position, 
     let owner = instance.owner().map_err(|e| e.to_string())?;
     let parameters = &instance.parameters;
     let port = parameters.pgport().map_err(|e| e.to_string())?.to_string();
-    let program = Program::new(instance.program("psql")).owned_by(&owner);
-    let program = program.args(["-X", "-A", "-t", "-w", "-F", " ", "-h", &parameters.pghost, "-p", &port]);
+    let program =
+        psql::program(instance, &owner, Format::Values).args(["-F", " ", "-h", &parameters.pghost, "-p", &port]);
     // Over a Unix socket, `psql` then sends a password only to a server of the instance's system user.
     let conninfo = format!("replication=true requirepeer={}", owner.name());
     let program = program.args(["-U", &parameters.pguser, "-d", &conninfo, "-c", "IDENTIFY_SYSTEM"]);

@@ -64,8 +64,7 @@ impl Drop for Hold {
 impl Hold {
     /// Creates the slot; `None` if that is not possible.
     pub(super) fn begin(source: &Source, instance: &Instance, owner: &Owner, ticket: u64, lock: &Lock) -> Option<Hold> {
-        let program = source.program(instance, owner, "psql").args(["-X", "-A", "-t", "-q", "-w"]);
-        let program = program.args(["-d", &source.conninfo_to_stay(instance, owner)]);
+        let program = source.psql(instance, owner, &source.conninfo_to_stay(instance, owner));
         let mut command = program.command();
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let psql = lock.without(|| command.spawn());

@@ -14,6 +14,7 @@ use crate::instance::files::io::beside;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::files::{auto_conf, data_directory};
 use crate::instance::process::environment;
+use crate::instance::psql::{self, Format};
 use crate::instance::server::login::read_private;
 use crate::instance::{Instance, prepared};
 use crate::parameters::Endpoint;
@@ -292,6 +293,10 @@ impl Source {
         }
     }
 
+    pub(in crate::instance) fn psql(&self, instance: &Instance, owner: &Owner, conninfo: &str) -> Program {
+        self.program(instance, owner, "psql").args(psql::options(Format::Values)).args(["-d", conninfo])
+    }
+
     /// Runs one statement and returns its only value, even if clients have taken all connections.
     pub(in crate::instance) fn ask(
         &self,
@@ -312,8 +317,7 @@ impl Source {
         sql: &str,
         deadline: Deadline,
     ) -> Result<String, String> {
-        let program = self.program(instance, owner, "psql").args(["-X", "-A", "-t", "-q", "-w"]);
-        let program = program.args(["-d", conninfo, "-c", sql]);
+        let program = self.psql(instance, owner, conninfo).args(["-c", sql]);
         program.run(deadline).map(|text| text.trim().to_owned()).map_err(|e| e.to_string())
     }
 }

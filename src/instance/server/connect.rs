@@ -6,13 +6,14 @@ use std::path::Path;
 use super::error::SqlError;
 use super::locked;
 use super::login::options;
-use super::row::{FIELD, NULL, RECORD, Row};
+use super::row::{NULL, Row};
 use super::session::{self, Session};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::files::io::read_small;
 use crate::instance::files::pidfile::{self, PidFile};
 use crate::instance::process::processes;
+use crate::instance::psql::{self, Format};
 use crate::policy::login::{Place, places};
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::Role;
@@ -172,11 +173,10 @@ pub(super) fn run_statements(
 fn psql(instance: &Instance, deadline: Deadline) -> Option<Program> {
     let (owner, place) = (instance.owner().ok()?, certain_place(instance)?);
     let conninfo = format!("replication=database application_name=pgbaton requirepeer={}", owner.name());
-    let program = Program::new(instance.program("psql")).owned_by(&owner);
-    let program = program
+    let program = psql::program(instance, &owner, Format::Rows)
         .variable("PGOPTIONS", options(deadline.remaining(), data_directory::major_version(instance)))
         .variable("PGDATABASE", &instance.parameters.pgdatabase);
-    let program = program.args(["-X", "-q", "-w", "-v", "ON_ERROR_STOP=1", "-A", "-F", FIELD, "-R", RECORD]);
-    let program = program.args(["-P", "footer=off", "-P", &format!("null={NULL}"), "-U", &instance.parameters.pguser]);
+    let program =
+        program.args(["-v", "ON_ERROR_STOP=1", "-P", &format!("null={NULL}"), "-U", &instance.parameters.pguser]);
     Some(program.args(["-h", &place.host, "-p", &place.port.to_string(), "-d", &conninfo]))
 }

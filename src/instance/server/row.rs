@@ -4,9 +4,9 @@ use std::str::FromStr;
 
 use postgres::{SimpleQueryMessage, SimpleQueryRow};
 
-/// What `psql` is told to print between fields, between records, and for null.
-pub(super) const FIELD: &str = "\x1f";
-pub(super) const RECORD: &str = "\x1e";
+use crate::instance::psql;
+
+/// What `psql` is told to print for null.
 pub(super) const NULL: &str = "\x01";
 
 /// The columns of a row with their names, as text; `None` for null.
@@ -25,10 +25,8 @@ impl Row {
 
     /// The rows of one statement as `psql` prints them, below a line with the names.
     pub(super) fn all_printed(text: &str) -> Vec<Row> {
-        let mut records = text.trim_end_matches('\n').split(RECORD).map(|record| record.split(FIELD));
-        let names: Vec<_> = records.next().into_iter().flatten().collect();
-        let column = |(name, value): (&&str, &str)| ((*name).to_owned(), (value != NULL).then(|| value.to_owned()));
-        records.map(|values| Row(names.iter().zip(values).map(column).collect())).collect()
+        let column = |(name, value): (&str, &str)| (name.to_owned(), (value != NULL).then(|| value.to_owned()));
+        psql::rows(text).into_iter().map(|columns| Row(columns.into_iter().map(column).collect())).collect()
     }
 
     fn of(row: &SimpleQueryRow) -> Row {

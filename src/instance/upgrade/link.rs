@@ -142,8 +142,7 @@ impl Primary<'_> {
             "copy (select pg_read_binary_file('{name}', at, {CHUNK}, false) from \
              generate_series(0, (pg_stat_file('{name}', false)).size - 1, {CHUNK}) as at) to stdout (format binary)"
         );
-        let psql = self.source.program(self.instance, self.owner, "psql");
-        let psql = psql.args(["-X", "-q", "-w", "-d", &self.source.conninfo_for_sql(), "-c", &sql]);
+        let psql = self.source.psql(self.instance, self.owner, &self.source.conninfo_for_sql()).args(["-c", &sql]);
         let started = psql.command().stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut child = started.map_err(|cause| psql.not_started(cause).to_string())?;
         let result = match child.stdout.take() {

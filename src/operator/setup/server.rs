@@ -10,6 +10,7 @@ use super::secrets::HIDDEN;
 use crate::instance::files::{pidfile, settings};
 use crate::instance::installation::{self, Paths};
 use crate::instance::process::processes;
+use crate::instance::psql::{self, Format};
 use crate::instance::{Instance, unit};
 use crate::operator::course;
 use crate::operator::error::{Error, refused};
@@ -161,13 +162,13 @@ impl Server {
         })
     }
 
-    fn psql_arguments(&self) -> [String; 8] {
+    fn psql_arguments(&self) -> [String; 7] {
         let (host, port) = self.socket();
-        ["-XAtqw", "-vON_ERROR_STOP=1", "-h", &host, "-p", &port.to_string(), "-d", SESSION].map(str::to_owned)
+        ["-vON_ERROR_STOP=1", "-h", &host, "-p", &port.to_string(), "-d", SESSION].map(str::to_owned)
     }
 
     pub(super) fn psql(&self) -> Call {
-        self.call("psql").args(self.psql_arguments())
+        self.call("psql").args(psql::options(Format::Values)).args(self.psql_arguments())
     }
 
     pub(super) fn query(&self, sql: &str) -> Result<String, Error> {
@@ -176,7 +177,7 @@ impl Server {
 
     pub(super) fn query_in(&self, database: &str, sql: &str) -> Result<String, Error> {
         let session = SESSION.parse::<Conninfo>().map_err(refused)?.with("dbname", database);
-        let psql = Program::new(self.instance.program("psql")).owned_by(&self.owner).args(self.psql_arguments());
+        let psql = psql::program(&self.instance, &self.owner, Format::Values).args(self.psql_arguments());
         let rows = psql.args(["-d", session.expose(), "-c", sql]).run(soon()).map(|rows| rows.trim_end().to_owned());
         rows.map_err(|error| refused(format!("{error}; postgres must be able to log in by the Unix socket")))
     }

@@ -10,10 +10,10 @@ use super::server::{SESSION, Server};
 use super::standbys::named;
 use super::tls::Identity;
 use crate::instance::prepared::filled_tls_directory;
+use crate::instance::psql::{self, Format};
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::Encryption;
 use crate::policy::site::upstream::is_for_other_site;
-use crate::sys::Program;
 use crate::types::{Conninfo, from_hex};
 
 #[derive(Clone, Copy)]
@@ -137,9 +137,9 @@ impl<'a> Source<'a> {
     }
 
     fn ask_in(&self, session: &Conninfo, sql: &str) -> Result<String, String> {
-        let psql = Program::new(self.client.instance.program("psql")).owned_by(&self.client.owner);
+        let psql = psql::program(&self.client.instance, &self.client.owner, Format::Values);
         let psql = self.login.password.iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", *password));
-        let psql = psql.variable("PGCONNECT_TIMEOUT", "10").args(["-XAtq", "-d", session.expose(), "-c", sql]);
+        let psql = psql.variable("PGCONNECT_TIMEOUT", "10").args(["-d", session.expose(), "-c", sql]);
         let output = psql.args(self.options()).output(soon()).map_err(|error| error.to_string())?;
         if output.status.success() {
             return Ok(output.stdout);
