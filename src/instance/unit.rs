@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::files::layout::entries;
 use crate::parameters::Parameters;
 use crate::sys::{Deadline, Owner, Program, read_untrusted};
+use crate::types::split_words;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -152,21 +153,9 @@ fn drop_ins(unit: &str) -> String {
     names.iter().map(|name| text_of(&directory.join(name)) + "\n").collect()
 }
 
-/// systemd puts quotes around an assignment that has blanks.
+/// systemd quotes an assignment as a shell would, and ignores a line with an open quote.
 fn words(text: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
-    let mut characters = text.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '\\' => word.extend(characters.next()),
-            '"' | '\'' if quote.is_none() => quote = Some(character),
-            _ if quote == Some(character) => quote = None,
-            ' ' if quote.is_none() => words.push(std::mem::take(&mut word)),
-            _ => word.push(character),
-        }
-    }
-    words.push(word);
-    words
+    split_words(text).unwrap_or_default()
 }
 
 #[cfg(test)]
