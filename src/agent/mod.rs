@@ -15,7 +15,7 @@ mod validate;
 
 use std::time::Duration;
 
-use crate::instance::process::mandate;
+use crate::instance::process::marks;
 use crate::instance::rejoin::worker;
 use crate::instance::upgrade::marker::awaits_database;
 use crate::instance::{Instance, archive, reconnection};
@@ -74,7 +74,7 @@ fn with_clone_after_upgrade(mut request: Request, action: Action) -> Request {
 /// Lets `pgbaton health` know the server that has been promoted, adopted or restarted as the primary.
 fn publish_mandate(Context { notes, request, .. }: &Context) {
     if let Some(Err(error)) =
-        notes.load().origin.promoted_server.map(|server| mandate::publish(&request.resource, server))
+        notes.load().origin.promoted_server.map(|server| marks::publish_promoted(&request.resource, server))
     {
         log::warn!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary");
     }

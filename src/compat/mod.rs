@@ -3,6 +3,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod findings;
+pub mod mandate;
 pub(crate) mod orders;
 pub mod placeholders;
 pub(crate) mod rejoin;

@@ -8,7 +8,7 @@ use crate::cluster::members;
 use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
 use crate::instance::process::marks::{self, Mark};
-use crate::instance::process::{mandate, processes, progress};
+use crate::instance::process::{processes, progress};
 use crate::instance::server::observe::{self, observe};
 use crate::instance::server::{connect, loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
@@ -62,7 +62,8 @@ pub(crate) fn primary_name(socket: Socket, wanted: Wanted, deadline: Deadline) -
         let (role, session) = serving(instance, deadline).ok()?;
         let upstream = upstream::read(&session.ok()?, deadline).ok()??;
         if role == Role::Primary {
-            return application_name(&upstream).filter(|_| wanted.accepts_unmanaged || mandate::is_held_by(instance));
+            return application_name(&upstream)
+                .filter(|_| wanted.accepts_unmanaged || marks::is_on(Mark::Promoted, instance));
         }
         Route::by(instance, upstream)
             .ok()?
@@ -102,7 +103,7 @@ fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Fac
     let is_standby = role == Role::Standby;
     Ok(Facts {
         role,
-        is_unmanaged: !is_standby && !mandate::is_held_by(instance),
+        is_unmanaged: !is_standby && !marks::is_on(Mark::Promoted, instance),
         lag: is_standby.then(|| lag(instance, session()?, deadline)),
         replication: (is_standby && wanted.replication.is_some()).then(|| replication(instance, session()?, deadline)),
         quorum,

@@ -4,7 +4,6 @@ pub(crate) mod connections;
 pub mod environment;
 pub mod launch;
 pub(crate) mod left_behind;
-pub mod mandate;
 pub(crate) mod marks;
 mod outsiders;
 pub mod processes;
@@ -17,6 +16,8 @@ pub mod shutdown;
 // The paths of earlier releases.
 #[doc(hidden)]
 pub use self::{processes as options, processes as pg_ctl};
+#[doc(hidden)]
+pub use crate::compat::mandate;
 #[doc(hidden)]
 pub mod stale_pid {
     pub use crate::instance::process::launch::remove_stale_pid_file as remove;
