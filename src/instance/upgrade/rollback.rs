@@ -8,12 +8,12 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use super::aside::{keep, move_kept_directories, rename};
-use super::marker::{Aside, Upgrade, at, in_tablespaces, with_layout};
+use super::marker::{Aside, Upgrade, as_owner, at, in_tablespaces, with_layout};
 use super::pg_upgrade::EXTENSIONS;
 use super::prepare;
 use crate::instance::Instance;
 use crate::instance::directories::paths::{entries, is_there, resolve};
-use crate::instance::directories::{kept, outside, own_files, tree};
+use crate::instance::directories::{kept, obstacles, outside, own_files, tree};
 use crate::instance::files::io::{beside, remove_file, sync_directory, sync_parent};
 use crate::instance::files::{control, data_directory, layout};
 use crate::instance::process::processes;
@@ -53,6 +53,16 @@ pub(crate) fn new_data(instance: &Instance, deadline: Deadline) -> NewData {
         return NewData::Missing;
     }
     timeline_without_writes(instance, deadline).map_or(NewData::Written, NewData::Unwritten)
+}
+
+/// Refuses if the new database could not be kept aside, as with a tablespace that it has got on a mount point. Once the
+/// old paths are written, neither version would start.
+pub(crate) fn refuse_unmovable(new: &Instance) -> Result<(), String> {
+    let home = resolve(new.data_directory());
+    if !layout::is_in_use(&home) {
+        return Ok(());
+    }
+    as_owner(new, move || obstacles::refuse_unmovable(&home).map_err(io::Error::other))
 }
 
 /// The new server has only been a standby on the first timeline. Its promotion skips the IDs that the old version has used.

@@ -63,6 +63,8 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
         return Err(refused(elsewhere));
     }
     let judge = |now: &Run<'_>| {
+        rollback::refuse_unmovable(&now.instance)
+            .map_err(|why| refused(format!("the new version's data could not be kept aside: {why}")))?;
         let mut facts = facts(now, way_back, &plan)?;
         facts.has_whole_old_data |= voucher.as_ref().is_some_and(|node| is_online(now, node));
         rules::judge(&facts).map_err(refused)

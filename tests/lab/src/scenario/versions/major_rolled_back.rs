@@ -131,6 +131,7 @@ pub(crate) fn after_tablespaces_have_changed(lab: &Lab) -> Verdict {
         lab.sql(&primary, &format!("create tablespace later location '{VOLUME}/later'"))?;
         lab.sql(&primary, "alter table orders set tablespace later")?;
         lab.sql(&primary, "drop tablespace space")?;
+        refuses_what_it_cannot_keep_aside(lab, &primary)?;
         lab.wait_until_all_caught_up()?;
         everywhere(lab, &format!("rmdir {VOLUME}/space"))?;
 
@@ -142,4 +143,12 @@ pub(crate) fn after_tablespaces_have_changed(lab: &Lab) -> Verdict {
         assert_all_have_the_rows(lab, OLD_PROGRAMS, &before)?;
     }
     Ok(())
+}
+
+/// The system user may not write in `/srv`.
+fn refuses_what_it_cannot_keep_aside(lab: &Lab, primary: &str) -> Verdict {
+    lab.nodes().iter().try_for_each(|node| says(lab, node, "install -d -m 0700 -o postgres /srv/far", 0, &[]))?;
+    lab.sql(primary, "create tablespace far location '/srv/far'")?;
+    says(lab, primary, "pgbaton upgrade --rollback --give-up-writes --yes", 107, &["could not be kept aside", "/srv"])?;
+    lab.sql(primary, "drop tablespace far").map(drop)
 }
