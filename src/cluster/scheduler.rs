@@ -9,7 +9,7 @@ use crate::policy::election::scores::Scores;
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::sys::{Deadline, MemoryFile, Program};
-use crate::types::{NodeName, Role, Score};
+use crate::types::{ExitCode, NodeName, Role, Score};
 
 /// The output of `crm_mon`.
 ///
@@ -187,7 +187,7 @@ impl Reader<'_> {
             role: instance.and_then(role_of),
             doing: instance.and_then(doing),
             has_failed: instance.is_some_and(|instance| instance.says("failed")),
-            is_given_up: self.below("node_history/node", &name).into_iter().any(|it| self.is_exhausted(it)),
+            is_given_up: self.is_given_up(&name),
             banned_by: self.ban(&name, false),
             unpromotable_by: self.ban(&name, true),
             score: attributes.get(&scores::score_name(&cluster)).and_then(|score| score.parse().ok()),
@@ -219,6 +219,19 @@ impl Reader<'_> {
         let shown = self.below("node_attributes/node", node).into_iter();
         let shown = shown.map(|it| (it.get("name").to_owned(), it.get("value").to_owned()));
         permanent.flat_map(|(_, pairs)| pairs).chain(shown).collect()
+    }
+
+    /// After a hard error Pacemaker tries no further start there, whatever the fail count is.
+    fn is_given_up(&self, node: &NodeName) -> bool {
+        const HARD: [ExitCode; 2] = [ExitCode::Arguments, ExitCode::NotInstalled];
+        let is_hard = |element: &Element| {
+            let failed = failure(element);
+            let is_our_start = failed.resource == self.definition.resource && failed.action == "start";
+            let has_hard_code = HARD.iter().any(|code| element.get("exitcode").parse() == Ok(*code as u8));
+            is_our_start && failed.node == node.as_str() && has_hard_code
+        };
+        self.below("node_history/node", node).into_iter().any(|history| self.is_exhausted(history))
+            || self.root.at("failures/failure").into_iter().any(is_hard)
     }
 
     fn is_exhausted(&self, history: &Element) -> bool {

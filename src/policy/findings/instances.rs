@@ -193,7 +193,7 @@ pub(super) fn held_replay(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 pub(super) fn given_up(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for Member { name, .. } in online(facts).filter(|it| it.is_given_up && it.role.is_none()) {
-        sheet.normal(format!("{name} has failed too often to be started again")).about(name);
+        sheet.normal(format!("{name} has failed, and is not started again")).about(name);
     }
     Ok(())
 }
@@ -283,7 +283,7 @@ pub(super) fn failures(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let reason = told_by(node, reason);
         let finding = match status.member(node).filter(|member| last_failure(facts, member) == Some(failure)) {
             Some(member) => {
-                let given_up = if member.is_given_up { ", too often to be tried again" } else { "" };
+                let given_up = if member.is_given_up { ", and is not tried again" } else { "" };
                 sheet.warn(format!("{action} failed on {node}{given_up}: {reason}"))
             }
             None => {
