@@ -18,12 +18,19 @@ const READ_ONLY: &str = "with own as (select setdatabase, setrole, split_part(en
     or (select setting::bool and source not in ('database', 'user', 'database user') from pg_settings \
     where name = 'default_transaction_read_only')) as read_only from pg_database where datallowconn and not datistemplate";
 
+/// A database's value outranks the server's. `ALTER ROLE ALL` has no database.
+const READ_ONLY_DATABASES: &str = "select datname as read_only_database from pg_db_role_setting \
+    left join pg_database on oid = setdatabase where setrole = 0 \
+    and exists (select from unnest(setconfig) as entry where entry like 'default_transaction_read_only=%')";
+
 /// The statements for [`read`], for a session that has kept the server's defaults.
 pub(crate) fn statements() -> Vec<String> {
-    vec![CONNECTIONS.to_owned(), READ_ONLY.to_owned()]
+    vec![CONNECTIONS.to_owned(), READ_ONLY.to_owned(), READ_ONLY_DATABASES.to_owned()]
 }
 
 pub(crate) fn read(answer: &Answer) -> Option<Admission> {
     let is_read_only = answer.text("read_only")? == "t";
-    Some(Admission { used: answer.get("used")?, allowed: answer.get("allowed")?, is_read_only })
+    let name = |name: &str| (!name.is_empty()).then(|| name.to_owned());
+    let read_only_in = answer.all("read_only_database").into_iter().map(name).collect();
+    Some(Admission { used: answer.get("used")?, allowed: answer.get("allowed")?, is_read_only, read_only_in })
 }

@@ -77,7 +77,7 @@ pub(crate) fn healthy() -> Facts {
             devices: vec![device],
             ..Configuration::default()
         },
-        admission: Ok(Admission { used: 1, allowed: 97, is_read_only: false }),
+        admission: Ok(Admission { used: 1, allowed: 97, ..Admission::default() }),
         servers: answers(&settings),
         streaming,
         rewinding: answers("denied="),

@@ -140,15 +140,25 @@ pub(super) fn read_only(facts: &Facts, sheet: &mut Sheet) -> Checked {
             "writes on {primary} fail: default_transaction_read_only is on in all databases; turn it off where it is set"
         );
         let finding = sheet.error(cause).on(primary);
-        finding.last_resort_on(primary, "nobody has stopped the writes on purpose", allow_writes(facts));
+        finding.last_resort_on(primary, "nobody has stopped the writes on purpose", allow_writes(facts, admission));
         finding.see(cures::psql(facts, &[PLACE]));
     }
     Ok(())
 }
 
-/// `ALTER SYSTEM` would leave a shared value in force on the next primary.
-fn allow_writes(facts: &Facts) -> String {
+/// Undoes the value that takes precedence. `ALTER SYSTEM` would leave a shared one in force on the next primary.
+fn allow_writes(facts: &Facts, admission: &Admission) -> String {
     const NAME: &str = "default_transaction_read_only";
+    if !admission.read_only_in.is_empty() {
+        let mut statements = vec![format!("SET {NAME} = off")];
+        for database in &admission.read_only_in {
+            statements.push(match database {
+                Some(database) => format!("ALTER DATABASE {} RESET {NAME}", cures::identifier(database)),
+                None => format!("ALTER ROLE ALL RESET {NAME}"),
+            });
+        }
+        return cures::psql(facts, &statements);
+    }
     let shared: SharedSettings = facts.parameters.settings.parse().unwrap_or_default();
     if shared.values().contains_key(NAME) {
         return facts.own(&format!("settings unset {NAME}"));

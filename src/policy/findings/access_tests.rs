@@ -45,7 +45,10 @@ fn a_standby_out_of_reach_does_not_take_over_on_its_own_word() {
 #[test]
 fn a_client_needs_a_connection_that_may_write() {
     for (used, is_read_only, id) in [(96, false, ""), (97, false, "no-connections"), (0, true, "read-only")] {
-        let facts = Facts { admission: Ok(Admission { used, allowed: 97, is_read_only }), ..facts(&[], &[]) };
+        let facts = Facts {
+            admission: Ok(Admission { used, allowed: 97, is_read_only, ..Admission::default() }),
+            ..facts(&[], &[])
+        };
         assert_eq!((first_issue(&facts), hindrance(&facts).is_none()), (id, id.is_empty()));
     }
 }

@@ -116,17 +116,19 @@ pub(crate) struct Facts {
 }
 
 /// What a new client meets on the primary.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Admission {
     /// The connections that clients have, and how many they may have without the reserved ones.
     pub(crate) used: u32,
     pub(crate) allowed: u32,
     /// Whether `default_transaction_read_only` is on for all databases and roles.
     pub(crate) is_read_only: bool,
+    /// The databases that have a value of their own for it; `None` for one of all databases.
+    pub(crate) read_only_in: Vec<Option<String>>,
 }
 
 impl Admission {
-    pub(crate) fn is_full(self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.used >= self.allowed
     }
 }
