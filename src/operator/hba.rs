@@ -16,11 +16,11 @@ use crate::instance::files::settings;
 use crate::instance::files::shared_hba::{HbaFiles, rules_in};
 use crate::instance::peer::{PHYSICAL, SQL};
 use crate::policy::change::hba::{for_clients_only_in, unreachable};
-use crate::policy::login::lets_itself_in;
+use crate::policy::login::line_admitting_itself;
 use crate::policy::overview::facts::Source;
 use crate::survey::node::Node;
 use crate::survey::{self, overview};
-use crate::types::{Follow, HbaReport, NodeName, Rejoin, SharedHba, excerpt, for_shell, stable_hash};
+use crate::types::{Follow, HbaReport, NodeName, Rejoin, SharedHba, excerpt, for_shell, hba, stable_hash};
 
 /// Show or change pg_hba.conf on all nodes
 #[derive(Debug, clap::Args)]
@@ -236,7 +236,11 @@ fn check_nodes(context: &Context, files: &HbaFiles, next: &SharedHba) -> Result<
     let (view, parameters, deadline) =
         (context.glance()?, context.definition.parameters(), context.options.deadline(10));
     let warn = |text: String| context.out.labelled(Tone::Warning, "warn  ", &text);
-    if let Some(line) = lets_itself_in(&next.text()).filter(|_| parameters.follow() == Ok(Follow::Conninfo)) {
+    let node = Node::new(&context.definition.resource, &parameters, view.here.clone(), deadline);
+    // The rules for other roles, such as a backup tool's, neither admit a standby nor reject it.
+    let conninfo = survey::requirements::conninfo(&node).ok();
+    let line = line_admitting_itself(&hba::rules(&next.text()), conninfo.as_ref().and_then(|it| it.get("user")), None);
+    if let Some(line) = line.filter(|_| parameters.follow() == Ok(Follow::Conninfo)) {
         warn(format!(
             "rule {line} may let a node stream from itself; put 'host replication all samehost reject' first"
         ));

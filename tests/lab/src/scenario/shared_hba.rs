@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
+use crate::harness::sites::demand;
 use crate::scenario::Verdict;
 use crate::wait;
 
@@ -41,6 +42,11 @@ pub(crate) fn shared_hba(lab: &Lab) -> Verdict {
     lab.wait_for_grade(&standby, &["hba"], "ok")?;
     types("pgbaton hba >/root/rules && pgbaton hba set /root/rules", 0, &["stored already"])?;
     types(&format!("pgbaton reload {standby}"), 0, &["a change by hand is undone"])?;
+    for method in ["reject", "scram-sha-256"] {
+        let add = format!("pgbaton hba add --first 'host replication barman all {method}' --dry-run >&2");
+        let said = lab.expect(&standby, &add, &[0])?;
+        demand(!said.contains("warn"), said)?;
+    }
     types("pgbaton hba unset --yes", 0, &["- host shop app", &format!("{away}: own file")])?;
     types(&login(&primary), 0, &[])?;
     lab.assert_primary(&primary)?;
