@@ -21,7 +21,7 @@ use crate::policy::overview::forecast::Election;
 use crate::policy::overview::loss::{Loss, Survival};
 use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::sys::now;
-use crate::types::{Decision, NodeName, Position, Score, Stored};
+use crate::types::{Decision, NodeName, Position, Score, Stored, SyncMode};
 use price::Price;
 
 /// How long a start, a stop or a promotion that is under way is waited for.
@@ -248,8 +248,10 @@ fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
     let Context { options, definition, out, .. } = &plan.context;
     let (mut is_lifted, mut primary, mut awaited) = (false, None, "a promotion".to_owned());
     plan.apply().map_err(|error| Exit::Attention.because(format!("{error}; repeat the command")))?;
-    let can_write = course::follow(arguments.wait, || {
-        let now = plan.context.again()?.overview(options.deadline(5))?;
+    let mut is_in_vain = false;
+    let has_ended = course::follow(arguments.wait, || {
+        let context = plan.context.again()?;
+        let now = context.overview(options.deadline(5))?;
         let Some(leader) = now.leader().filter(|it| it.doing.is_none() && !it.has_failed) else {
             if let Some(next) = Plan::make(options, arguments)?.filter(|next| next.loss.is_within(&plan.loss)) {
                 next.apply()?;
@@ -267,12 +269,18 @@ fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
         awaited = match now.stopped_followers().first() {
             Some(id) => format!("{id} to start"),
             None if now.is_silent(&leader.name) => format!("{} to answer", leader.name),
-            None if now.commits_wait(leader) => "a standby, without which commits wait".to_owned(),
+            None if now.commits_wait(leader) => {
+                // With `sync=on`, the agent lets the commits go on by itself.
+                let needs_standby = definition.parameters().sync() != Ok(SyncMode::On);
+                is_in_vain = needs_standby && context.findings(&now).leave_alone(&now, &leader.name);
+                let outlook = if is_in_vain { ", and none will come by itself" } else { "" };
+                format!("a standby, without which commits wait{outlook}")
+            }
             None => return Ok(true),
         };
-        Ok(false)
+        Ok(is_in_vain)
     });
-    let Some(primary) = primary.filter(|_| can_write) else {
+    let Some(primary) = primary.filter(|_| has_ended && !is_in_vain) else {
         let again = if is_lifted { "" } else { "; repeat the command" };
         let why = format!("clients cannot write yet: waiting for {awaited}{again}");
         return Err(Exit::UnderWay.because(format!("{why}; see {} status", plan.context.program())));

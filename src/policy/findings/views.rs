@@ -6,6 +6,8 @@ use super::facts::Facts;
 use super::row::{Applies, Check, Precedence, Row};
 use super::sheet::{Finding, Grade, Sheet, Skip};
 use super::table::TABLE;
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::Presence;
 use crate::types::NodeName;
 
 /// What the rules have found, in the order of the table.
@@ -143,6 +145,12 @@ impl Findings {
     pub(crate) fn hindrance(&self, node: &NodeName) -> Option<String> {
         let found = self.all.iter().find(|found| found.row.lasts && found.finding.nodes().contains(node))?;
         Some(format!("{} [{}]", found.finding.cause, found.row.id))
+    }
+
+    /// Whether the primary stays alone until somebody acts, since each other node is away or has a hindrance.
+    pub(crate) fn leave_alone(&self, overview: &Overview, primary: &NodeName) -> bool {
+        let mut others = overview.status.members.iter().filter(|it| it.name != *primary && overview.is_expected(it));
+        others.all(|member| member.presence == Presence::Offline || self.hindrance(&member.name).is_some())
     }
 
     pub(crate) fn all(&self) -> impl Iterator<Item = &Found> {
