@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::runner::{Call, Consent, Runner, soon};
 use super::stack::{self, Choice};
-use super::{fencing, resources, standbys};
+use super::{fencing, foundation, resources, standbys};
 use crate::cluster::cib::Cib;
-use crate::cluster::{Cluster, drain, members, scores};
+use crate::cluster::{Cluster, corosync, drain, members, scores};
 use crate::operator::context::Context;
 use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
@@ -18,7 +18,7 @@ use crate::operator::options::{Options, duration};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
-use crate::policy::setup::membership::permit_removal;
+use crate::policy::setup::membership::{permit_last_node, permit_removal};
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, SlotName, listed};
 
@@ -47,6 +47,8 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             let judge = |resource: &Options| {
                 let context = Context::to_look(resource, resource.deadline(5))?.running()?;
                 let overview = context.overview(resource.deadline(5))?;
+                let has_silent_device = corosync::quorum_device().is_some() && foundation::missing_vote().is_some();
+                permit_last_node(&overview, nodes, has_silent_device).map_err(refused)?;
                 permit_removal(&overview, &context.findings(&overview), nodes, members::spare_votes(soon()))
                     .map_err(refused)
             };

@@ -34,10 +34,21 @@ pub(super) fn unclean_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
 /// Without that vote, two nodes need each other for quorum.
 pub(super) fn device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (Some(device), Some(votes)) = (&facts.quorum_device, &facts.votes) else { return only_if(false) };
-    let is_pair = facts.overview.status.members.iter().filter(|it| !it.is_remote).count() == 2;
-    let (grade, effect) = match is_pair {
-        true => (Grade::Error, "neither node has quorum without the other"),
-        false => (Grade::Warning, "half of the nodes have no quorum"),
+    let status = &facts.overview.status;
+    let is_whole = status.members.iter().all(|it| it.is_remote || it.presence == Presence::Online);
+    // The last resort of `no-quorum` leaves that behind. The device's client refuses to run beside such a node.
+    if let Some((node, count)) = votes.of_heavy_nodes.iter().find(|(_, count)| *count > votes.spare) {
+        let cause = format!("{node} has {count} votes, so no other node has quorum without it");
+        if is_whole {
+            sheet.error(cause).cure("corosync-cfgtool -R");
+        } else {
+            sheet.error(format!("{cause}; it needs them until the others are back")).see("man pgbaton-two-nodes");
+        }
+        return Ok(());
+    }
+    let (grade, effect) = match votes.spare {
+        0 => (Grade::Error, "the loss of any node costs the others their quorum"),
+        _ => (Grade::Warning, "half of the nodes have no quorum"),
     };
     for node in &votes.without_client {
         let cause =
@@ -48,6 +59,10 @@ pub(super) fn device(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let nodes = listed(&votes.without_vote, " and ");
         let finding = sheet.add(grade, format!("the quorum device gives no vote to {nodes}, so {effect}"));
         finding.on.clone_from(&device.host);
+        // A node that is away would miss the change.
+        if is_whole {
+            finding.last_resort("that machine is gone for good; then see pgbaton doctor", "pcs quorum device remove");
+        }
         finding.cure("systemctl start corosync-qnetd");
     }
     Ok(())

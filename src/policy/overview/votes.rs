@@ -9,6 +9,10 @@ pub(crate) struct Votes {
     pub(crate) present: usize,
     /// How many more it needs for quorum.
     pub(crate) missing: usize,
+    /// How many it can lose, and keep quorum.
+    pub(crate) spare: usize,
+    /// The nodes that have more than one, as after `corosync-quorumtool -v`, with their number.
+    pub(crate) of_heavy_nodes: Vec<(NodeName, usize)>,
     /// Whether it has enough of them, and lacks quorum only because it has not seen all nodes since its start.
     pub(crate) waits_for_all: bool,
     /// The nodes on which `corosync-qdevice` does not run.

@@ -32,6 +32,19 @@ pub(crate) fn permit_change(overview: &Overview, findings: &Findings, nodes: &[N
     })
 }
 
+/// A removal has Corosync read its configuration again, which takes back the votes of `corosync-quorumtool -v`.
+pub(crate) fn permit_last_node(overview: &Overview, nodes: &[NodeName], has_silent_device: bool) -> Result<(), String> {
+    let staying = overview.status.members.iter().filter(|it| !it.is_remote && !nodes.contains(&it.name));
+    if has_silent_device && staying.count() == 1 {
+        return Err(
+            "the quorum device gives no vote, so the last node would lose quorum; repair the device, or first: \
+             pcs quorum device remove --skip-offline"
+                .to_owned(),
+        );
+    }
+    Ok(())
+}
+
 /// Returns the warnings. `spare_votes` is how many votes the partition can lose, if Corosync tells.
 pub(crate) fn permit_removal(
     overview: &Overview,

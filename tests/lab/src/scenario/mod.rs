@@ -797,6 +797,7 @@ pub(crate) const ALL: &[Scenario] = &[
     on_these_machines("power_cuts_in_prepare_and_create", power_cuts::in_prepare_and_create, fencing::create::TWO),
     on_these_machines("create_with_watchdogs", fencing::create::with_watchdogs, fencing::create::FOUR),
     on_these_machines("create_with_a_shared_disk", fencing::create::with_a_shared_disk, fencing::create::TWO),
+    on_these_machines("two_nodes_lose_their_device", two_nodes::device_that_is_lost, fencing::create::WITH_WITNESS),
     on_these_machines(
         "create_with_a_quorum_device",
         fencing::create::with_a_quorum_device,

@@ -42,7 +42,7 @@ struct Advice {
 
 /// Returns the commands that were typed, with `status` read on `here`. Advice that outlasts its own command, and names
 /// nothing else to try, is an error.
-pub(super) fn lead_out(lab: &Lab, here: &str, gone: &[&str]) -> Result<Vec<String>> {
+pub(in crate::scenario) fn lead_out(lab: &Lab, here: &str, gone: &[&str]) -> Result<Vec<String>> {
     let (end, mut typed, mut since) = (Instant::now() + LIMIT, Vec::<String>::new(), BTreeMap::new());
     let (mut status, mut last_failure) = (Value::Null, Instant::now());
     let mut taken = BTreeMap::<Advice, Instant>::new();

@@ -1,6 +1,6 @@
 //! Machines that never return. The lab types only what `status` prints, until an ordinary client commits.
 
-mod administrator;
+pub(super) mod administrator;
 pub(super) mod drawn;
 
 use std::time::Duration;
