@@ -440,6 +440,8 @@ fn a_return_is_ended_by_the_path_that_the_agent_has_whatever_it_leads_to() {
     let told = abandon(&old.data);
     assert!(told.contains("is half cloned"), "{told}");
     assert!(!marker.exists());
+    let told = abandon(&old.data);
+    assert!(told.contains("no rejoin of"), "{told}");
     // Nothing is there but the marker, and the path ends as people type it.
     let _ = fs::remove_dir_all(&real);
     fs::write(&marker, again).unwrap();

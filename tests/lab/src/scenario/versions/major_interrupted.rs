@@ -147,6 +147,9 @@ pub(crate) fn cancelled(lab: &Lab) -> Verdict {
     says(lab, &other, "pgbaton upgrade --cancel --yes", 107, &[&format!("the upgrade is on {primary}")])?;
     cancel(&primary)?;
     assert_is_as_before()?;
+    says(lab, &primary, "pgbaton upgrade --cancel --yes", 0, &[])?;
+    cancel_after_tablespaces_have_changed(lab)?;
+    assert_is_as_before()?;
 
     // A failure of pg_upgrade cancels by itself.
     let (code, said) = strike(lab, &lab.primary()?, RESTORING_SCHEMA, "pkill -KILL -x pg_upgrade")?;
@@ -156,6 +159,7 @@ pub(crate) fn cancelled(lab: &Lab) -> Verdict {
     let [lost, other, _] = lab.cast()?;
     lab.stays_off_after_fencing(&lost)?;
     strike(lab, &lost, LINKING, CUT_POWER)?;
+    lab.wait_for_issue(&other, "unfinished-upgrade", &["that node is away"])?;
     succeeds(lab, &other, "pgbaton upgrade --cancel --yes")?;
     client.wait_for_rows(50)?;
     lab.power_on(&lost)?;
@@ -172,4 +176,21 @@ pub(crate) fn cancelled(lab: &Lab) -> Verdict {
     let (code, said) = strike(lab, &node, RESTORING_SCHEMA, "kill -HUP $!")?;
     demand([0, 124].contains(&code) && said.contains("takes writes, after"), said)?;
     assert_is_upgraded(lab, &node, &before, client)
+}
+
+/// The nodes were prepared for a tablespace whose directory is gone by now, and know nothing of another one.
+fn cancel_after_tablespaces_have_changed(lab: &Lab) -> Verdict {
+    let (primary, [old, new]) = (lab.primary()?, ["going", "coming"].map(|it| format!("/var/lib/postgresql/15/{it}")));
+    let on_all = |line: &str| lab.nodes().iter().try_for_each(|node| says(lab, node, line, 0, &[]));
+    on_all(&format!("install -d -m 0700 -o postgres -g postgres {old} {new}"))?;
+    lab.sql(&primary, &format!("create tablespace going location '{old}'"))?;
+    strike(lab, &primary, PREPARED, KILL)?;
+    lab.sql(&primary, "drop tablespace going")?;
+    lab.sql(&primary, &format!("create tablespace coming location '{new}'"))?;
+    lab.wait_until_all_caught_up()?;
+    on_all(&format!("rm -rf {old}"))?;
+    for _ in 0..2 {
+        says(lab, &primary, "pgbaton upgrade --cancel --yes", 0, &[])?;
+    }
+    lab.sql(&primary, "drop tablespace coming").map(drop)
 }
