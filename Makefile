@@ -165,6 +165,7 @@ test-long: lab-ready
 	@$(MAKE) --no-print-directory test-agent
 	@$(MAKE) --no-print-directory test-properties
 	@$(MAKE) --no-print-directory lab-scenarios
+	@$(LAB) advice
 	@$(MAKE) --no-print-directory lab-upgrades RELEASES="$(filter-out $(RELEASED),$(RELEASES))"
 	@$(MAKE) --no-print-directory lab-campaigns
 

@@ -102,6 +102,8 @@ pub(crate) enum Order {
     Demo(WishArgs),
     /// A swap of two sites, the loss of one and the way back, under a writing client
     DemoSites(WishArgs),
+    /// Show which issues of status the scenarios have provoked, and whose command they have typed
+    Advice,
     /// Run the named scenarios, or all
     Scenario {
         /// Show the names
@@ -194,6 +196,7 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
             let _lock = Lock::take()?;
             demo::show_sites(&wish.try_into()?)?;
         }
+        Order::Advice => return scenario::report_advice(),
         Order::Scenario { list: true, choice, .. } => scenario::list(&choice)?,
         Order::Scenario { choice, wish, .. } => {
             let _lock = Lock::take()?;

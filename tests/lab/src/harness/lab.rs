@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::advice::AdviceRecord;
 use super::client::Client;
 use super::full_strength;
 use super::history::History;
@@ -52,6 +53,7 @@ pub(super) struct Notes {
     pub ending: Ending,
     /// The nodes whose cluster services it has stopped.
     pub stopped: HashSet<String>,
+    advice: AdviceRecord,
     outages: Vec<Duration>,
     histories: Vec<Arc<Mutex<History>>>,
     /// What else is worth a line of the verdict.
@@ -132,7 +134,13 @@ impl Lab {
 
     /// A command on that node, whatever it ends with.
     pub(crate) fn try_run(&self, node: &str, command: &[&str], limit: Duration) -> Result<Output> {
-        run_on(node, command, limit)
+        let output = run_on(node, command, limit)?;
+        self.notes().advice.observe(&command.join(" "), &output.stdout);
+        Ok(output)
+    }
+
+    pub(crate) fn advice(&self) -> AdviceRecord {
+        self.notes().advice.clone()
     }
 
     /// A command on whichever node of the cluster can be reached. Members come first: a node that has just booted takes a

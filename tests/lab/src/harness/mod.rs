@@ -1,6 +1,7 @@
 //! What a scenario has in its hands: the lab, a writing client, and a cluster at full strength to begin with.
 
 mod activity;
+pub(crate) mod advice;
 mod ambush;
 pub(crate) mod applications;
 mod archive;

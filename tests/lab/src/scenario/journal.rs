@@ -1,5 +1,6 @@
 //! The result and the duration of every scenario that has run in this checkout, one line of JSON each.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -25,6 +26,12 @@ pub(super) struct Entry {
     pub proof_seconds: f32,
     /// The machine's load average over the last minute.
     load: Option<f32>,
+    /// The IDs of the issues that `status` has shown, if the scenario has passed.
+    #[serde(default)]
+    pub provoked: BTreeSet<String>,
+    /// Those of them whose command it has typed.
+    #[serde(default)]
+    pub typed: BTreeSet<String>,
 }
 
 impl Entry {
@@ -55,9 +62,17 @@ impl fmt::Display for Entry {
 
 /// Whether the last run of that scenario on the same subject has passed.
 pub(super) fn has_passed(next: &Entry) -> Result<bool> {
+    Ok(has_passed_in(&read()?, next))
+}
+
+pub(super) fn entries() -> Result<Vec<Entry>> {
+    Ok(read()?.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
+}
+
+fn read() -> Result<String> {
     match fs::read_to_string(path()) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
-        read => Ok(has_passed_in(&read.doing(|| format!("read {}", path().display()))?, next)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
+        read => read.doing(|| format!("read {}", path().display())),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod address_after_a_plan_given_up;
 mod address_is_changed;
+mod advice_report;
 mod agent_killed;
 mod ansible;
 mod applications;
@@ -89,6 +90,7 @@ use crate::harness::{self, Lab};
 use crate::node::power_cut::Disks;
 use crate::postgresql::{TWO_RELEASES, TWO_SERVERS};
 
+pub(crate) use advice_report::report as report_advice;
 pub(crate) use runner::{Choice, list, run};
 
 /// What a scenario comes to: nothing to say, or what went otherwise than told.
@@ -699,6 +701,9 @@ pub(crate) const ALL: &[Scenario] = &[
     on_two_nodes("gone_standby_of_two_after_a_power_loss", gone_for_good::primary_of_two_boots_alone),
     on_two_nodes("gone_primary_of_two", gone_for_good::primary_and_its_bmc),
     scenario("gone_both_standbys", gone_for_good::both_standbys),
+    scenario("outages_of_clients", gone_for_good::outages::of_clients),
+    scenario("outages_without_failover", gone_for_good::outages::without_failover),
+    with_systemd("outages_of_the_cluster", gone_for_good::outages::of_the_cluster),
     on_two_nodes("lasting_fault_of_two", gone_for_good::drawn::round),
     with_quorum_device("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round),
     scenario("lasting_fault_of_three", gone_for_good::drawn::round),

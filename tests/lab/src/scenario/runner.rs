@@ -135,7 +135,11 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>, left: Left
             .or_else(|reason| unexpected(format!("in the final proof, {reason}")));
         entry.proof_seconds = start.elapsed().as_secs_f32();
     }
-    let Err(reason) = verdict else { return Ok(lab) };
+    let Err(reason) = verdict else {
+        let advice = lab.advice();
+        (entry.provoked, entry.typed) = (advice.provoked, advice.typed);
+        return Ok(lab);
+    };
     let kept = evidence::keep(&lab, scenario.name, &reason.to_string())?;
     let logged = evidence::last_words(&lab, &kept, &begin).join("\n        ");
     unexpected(format!("{reason}\n        evidence: {}\n        {logged}", kept.display()))

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
+use crate::harness::advice::acts;
 use crate::plan::VIP;
 
 const LIMIT: Duration = Duration::from_secs(180);
@@ -16,19 +17,9 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const EFFECT: Duration = Duration::from_secs(30);
 /// Commits must succeed for so long, since a server may outlive its fault until the next monitor.
 const STEADY: Duration = Duration::from_secs(12);
-/// Commands that only show something.
-const READING: [&str; 8] = [
-    "pgbaton explain",
-    "pgbaton doctor",
-    "corosync-quorumtool -s",
-    "stonith_admin --history",
-    "journalctl",
-    "grep",
-    "man",
-    "crm_resource --why",
-];
 /// The commands of pgbaton that would ask.
-const ASKING: [&str; 7] = ["accept-loss", "resume", "node", "reinit", "restart", "reload", "switchover"];
+const ASKING: [&str; 9] =
+    ["settings", "upgrade", "accept-loss", "resume", "node", "reinit", "restart", "reload", "switchover"];
 
 /// A command that `status` has printed for a cause.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,13 +78,13 @@ fn advice(status: &Value, (here, gone): (&str, &[&str]), since: &mut BTreeMap<St
             let cause = cause.clone();
             advice.push(Advice { cause, command: command.to_owned(), node: node.to_owned(), has_last_resort });
         };
-        let is_useful = |command: &&str| !gone.contains(&node) && !READING.iter().any(|it| command.starts_with(it));
+        let is_useful = |command: &&str| !gone.contains(&node) && acts(command);
         if let Some(command) = issue["command"].as_str().filter(is_useful) {
             add(command, node, resort.is_some());
         }
         let has_stood = |it: &&str| since.entry((*it).to_owned()).or_insert_with(Instant::now).elapsed() >= PATIENCE;
         if let Some(resort) = resort.filter(has_stood) {
-            add(resort, here, false);
+            add(resort, issue["last_resort"]["run_on"].as_str().unwrap_or(here), false);
         }
     }
     advice

@@ -2,6 +2,7 @@
 
 pub(super) mod administrator;
 pub(super) mod drawn;
+pub(super) mod outages;
 
 use std::time::Duration;
 

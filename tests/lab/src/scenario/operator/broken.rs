@@ -163,6 +163,8 @@ fn obey(lab: &Lab, here: &str, diagnosis: &[&str]) -> Result<String> {
     let status = read(lab, here, diagnosis)?;
     let Some((node, command)) = commands(&status, here).into_iter().next() else { return unexpected(status) };
     lab.remark(format!("typed `{command}`"));
+    // The record of tested advice knows the commands only from JSON.
+    lab.type_in(here, "pgbaton --json status")?;
     let answer = command.strip_prefix("pgbaton reinit ").unwrap_or("yes");
     let terminal = r#"echo "$1" | script -qec "$0" /dev/null"#;
     let typed = lab.try_run(&node, &["bash", "-c", terminal, &command, answer], LIMIT * 2)?;

@@ -21,7 +21,9 @@ pub(crate) fn and_the_way_back(lab: &Lab) -> Verdict {
     writers.wait_for_rows_of(&old.nodes())?;
     old.lose_power()?;
 
-    let asked = new.expect(new.console(), "pgbaton site activate --other-site-is-lost", &[UNCONFIRMED])?;
+    let issue = new.wait_for_issue(new.console(), "other-site-silent", &[])?;
+    let asked =
+        new.expect(new.console(), issue["last_resort"]["command"].as_str().unwrap_or("false"), &[UNCONFIRMED])?;
     let received = new.sql(new.leader_and_follower()?[0], "select pg_last_wal_receive_lsn()")?;
     assert_says(&asked, &[&received, "--yes"])?;
     demand(!new.has_ticket()?, "the ticket was granted without a confirmation")?;
