@@ -7,15 +7,9 @@
 
 use super::table::{Mark, TALLY};
 use super::{Cluster, ClusterError, attributes, complete};
+use crate::policy::election::round::Tally;
 use crate::sys::Deadline;
 use crate::types::NodeName;
-
-/// The voters, by whether they have voted since the last refusal.
-#[derive(Debug, Default)]
-pub(crate) struct Tally {
-    pub(crate) new: Vec<NodeName>,
-    pub(crate) counted: Vec<NodeName>,
-}
 
 /// Any other value counts as none.
 pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<Tally, ClusterError> {

@@ -45,11 +45,13 @@ impl Reachability {
 
     /// The verdict, or a refusal if it counts on a fetch that cannot succeed.
     pub(crate) fn applied_to(&self, verdict: Verdict, candidate: &NodeName) -> Verdict {
-        match verdict {
-            Verdict::CatchUp { from, theirs, ours, .. } if self.has_no_route(candidate, &from) => {
-                Verdict::Hidden { node: from, theirs, why: UNREACHED.to_owned(), ours }
-            }
-            other => other,
-        }
+        let cannot_fetch = matches!(&verdict, Verdict::CatchUp { from, .. } if self.has_no_route(candidate, from));
+        if cannot_fetch { without_fetch(verdict) } else { verdict }
     }
+}
+
+/// The refusal in place of a fetch from a node that the candidate cannot reach.
+pub(crate) fn without_fetch(verdict: Verdict) -> Verdict {
+    let Verdict::CatchUp { from, theirs, ours, .. } = verdict else { return verdict };
+    Verdict::Hidden { node: from, theirs, why: UNREACHED.to_owned(), ours }
 }

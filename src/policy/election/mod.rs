@@ -13,6 +13,9 @@ pub mod followers;
 pub mod origin;
 pub(crate) mod overruling;
 pub mod patience;
+// Public only for the model checker.
+#[doc(hidden)]
+pub mod round;
 pub mod rules;
 pub mod scores;
 pub mod stopped;

@@ -1,30 +1,17 @@
-//! The election: every node that is present reports its position before a promotion.
-//!
-//! In `pre-promote` each node publishes its vote, then reads all votes. Any node that finds the set complete, which
-//! includes the last one to publish, judges the candidate. If the candidate is not the best, it corrects the scores, so
-//! that Pacemaker computes a new transition before it promotes. `promote` reads the votes and decides again.
-//!
-//! No node waits for another here: under load Pacemaker runs the notifications of a transition one after the other
-//! (tested with 2.1.5), so waiting for the next one would never end. A corrected score then cancels the notifications
-//! that are still to come. So a node does not refuse on votes that an earlier refusal has counted: it leaves that to the
-//! last node to vote again. Otherwise a node that is notified late could never report that its recovery has ended.
+//! The election in the pre-promote notification: takes the steps that [`crate::policy::election::round`] picks.
 
 use super::{misconfigured, unmonitored, voter};
 use crate::agent::context::Context;
 use crate::agent::notes::Notes;
 use crate::cluster::reports::read_reachability;
-use crate::cluster::tally::{self, Tally};
-use crate::cluster::{members, scores, state};
+use crate::cluster::{members, scores, state, tally};
 use crate::parameters::Parameters;
-use crate::policy::election::ballots::{
-    Ballots, is_complete, is_settled, may_leave_refusal, objection_before_votes, vote_of,
-};
-use crate::policy::election::candidacy::Objection;
+use crate::policy::election::ballots::Ballots;
 use crate::policy::election::count::Round;
-use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{DELIVERY, Noted, begin, is_over, times_picked, voters};
+use crate::policy::election::round::{Decision, Facts, Notification, Pick, Step, Tally, next};
 use crate::policy::election::rules::Verdict;
-use crate::policy::election::scores::{Scores, are_corrected, correct, pacemaker_insists};
+use crate::policy::election::scores::Scores;
 use crate::policy::election::words::verdict_for_log;
 use crate::sys::{Pace, concurrently, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, Vote};
@@ -52,72 +39,80 @@ fn withdraw_if_misconfigured(cx: &Context, candidate: &NodeName) -> Result<(), F
 }
 
 fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
-    let own = cx.node.name()?;
-    let among = cx.request.notification.present_at_promotion();
-    // An instance that this transition stops does not vote: its final position counts instead.
-    if !among.contains(&own) {
-        return Ok(());
-    }
-    unmonitored::disqualify_if_unmonitored(cx);
-    let is_first = cx.notes.load().election.picked.is_none();
-    let picked = note_election(cx, candidate, own == *candidate, &among);
-    let scores = if picked > 1 { scores_before(cx) } else { Scores::new() };
-    let (cast, durable) = voter::cast_vote(cx, &own, &among)?;
-    let is_plain_handover = is_first && durable.is_none() && is_settled(&cast);
-    let ballots = if is_plain_handover { cx.records().ballots() } else { mark_and_read(cx) }?;
-    if !is_complete(&own, candidate, &among, &ballots) {
-        // The last node to vote would not raise this objection.
-        let durable = durable.and_then(Result::ok).unwrap_or_default();
-        if let Some(primary) = forgotten_primary(cx, &durable).filter(|_| own == *candidate) {
-            return have_probed(cx, primary, candidate);
+    let own = &cx.node.name()?;
+    let voters = &cx.request.notification.present_at_promotion();
+    let notification = Notification { own, candidate, voters, is_switchover: cx.request.notification.is_switchover() };
+    let mut facts = Facts::default();
+    loop {
+        match next(notification, &facts) {
+            Step::NotePick => {
+                unmonitored::disqualify_if_unmonitored(cx);
+                let is_first = cx.notes.load().election.picked.is_none();
+                let times = note_election(cx, candidate, own == candidate, voters);
+                facts.pick = Some(Pick { is_first, times });
+            }
+            Step::ReadScoresAtPick => facts.scores_at_pick = Some(read_scores(cx)),
+            Step::Vote => {
+                let (vote, records) = voter::cast_vote(cx, own, voters)?;
+                facts.own_vote = Some(vote);
+                facts.records = records;
+            }
+            Step::ReadBallots => facts.ballots = Some(cx.records().ballots()?),
+            Step::MarkVoteAndReadBallots => facts.ballots = Some(mark_and_read(cx)?),
+            Step::AskIfReloaded(primary) => {
+                facts.is_last_primary_reloaded = Some(cx.primaries().is_reloaded(primary.as_str()));
+            }
+            Step::CountWithoutRecords(count) => {
+                facts.verdict_without_records = Some(judge_and_note_voters(cx, count.round())?);
+            }
+            Step::ReadRecords => facts.records = Some(cx.records().required_durable()),
+            Step::Count(count) => facts.verdict = Some(judge_and_note_voters(cx, count.round())?),
+            Step::AskIfBetterNodeIsUnreachable(node) => {
+                facts.is_better_node_unreachable = Some(has_no_route(cx, candidate, node));
+            }
+            Step::ReadScoresNow => facts.scores_now = Some(read_scores(cx)),
+            Step::CountWithoutYielding(count) => {
+                facts.verdict_without_yielding = Some(judge_and_note_voters(cx, count.round())?);
+            }
+            Step::AskIfSourceIsUnreachable(node) => {
+                facts.is_source_unreachable = Some(has_no_route(cx, candidate, node));
+            }
+            Step::ReadTally => facts.tally = Some(tally_with_own_vote(cx, own)),
+            Step::AskIfAnyIsNotified(nodes) => facts.is_later_voter_notified = Some(is_any_notified(cx, &nodes)),
+            Step::Finish(decision) => return carry_out(cx, decision, candidate),
         }
-        let found = objection_before_votes(&among, &ballots, &durable).filter(|_| own == *candidate);
-        return found.map_or(Ok(()), |objection| carry_out(cx, &Verdict::Barred { objection }, candidate, &scores));
     }
-    let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());
-    // A primary that is promoted again may still have its vote of an election that it made fail.
-    if vote == Vote::Primary && own != *candidate {
-        return Ok(());
-    }
-    let round = Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
-    // No position on record is ahead of the primary that hands over; `promote` checks anyway.
-    if durable.is_none() && cx.request.notification.is_switchover() {
-        if let verdict @ Verdict::Promote(_) = judge_and_note_voters(cx, round)? {
-            return carry_out(cx, &verdict, candidate, &scores);
-        }
-    }
-    let durable = durable.unwrap_or_else(|| cx.records().required_durable())?;
-    let round = Round { durable: &durable, ..round };
-    let mut verdict = judge_and_note_voters(cx, round)?;
-    // The candidate's agent may be able to read it.
-    if own != *candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
-        return Ok(());
-    }
-    if pacemaker_insists(&verdict, candidate, picked, &scores) || yields_in_vain(cx, &verdict, candidate) {
-        verdict = judge_and_note_voters(cx, Round { insists: true, ..round })?;
-    }
-    // A promotion whose fetch fails would have the candidate restarted, again and again.
-    if matches!(verdict, Verdict::CatchUp { .. }) {
-        verdict = read_reachability(cx.cluster(), cx.deadline()).unwrap_or_default().applied_to(verdict, candidate);
-    }
-    if matches!(verdict, Verdict::Promote(_) | Verdict::CatchUp { .. }) {
-        return carry_out(cx, &verdict, candidate, &scores);
-    }
-    let Tally { new, counted } = tally_with_own_vote(cx, &own);
-    let due: Vec<_> = counted.into_iter().filter(|node| *node != own && among.contains(node)).collect();
-    if may_leave_refusal(&verdict, &own, candidate, &ballots) && is_any_notified(cx, &due) {
-        return Ok(());
-    }
-    carry_out(cx, &verdict, candidate, &scores)?;
-    tally::mark_counted(cx.cluster(), &new, cx.deadline()).map_err(Failure::of)
 }
 
-/// Whether the scores prefer the better node already, and the candidate cannot connect to that. Writing them again would
-/// not hold the promotion up.
-fn yields_in_vain(cx: &Context, verdict: &Verdict, candidate: &NodeName) -> bool {
-    let Verdict::Yield { to, .. } = verdict else { return false };
-    let reachability = read_reachability(cx.cluster(), cx.deadline()).unwrap_or_default();
-    reachability.has_no_route(candidate, to) && are_corrected(&scores_before(cx), candidate, verdict)
+fn carry_out(cx: &Context, decision: Decision, candidate: &NodeName) -> Result<(), Failure> {
+    match decision {
+        Decision::Leave(_) => Ok(()),
+        Decision::Allow(verdict) => {
+            log_verdict(cx, &verdict, candidate);
+            Ok(())
+        }
+        Decision::Refuse { verdict, scores, counted } => {
+            log_verdict(cx, &verdict, candidate);
+            let is_noticed = write_scores(cx, &scores)?;
+            if !is_noticed {
+                log::warn!(
+                    "election: the corrected scores are not in the configuration yet; promote will refuse if necessary"
+                );
+            }
+            tally::mark_counted(cx.cluster(), &counted, cx.deadline()).map_err(Failure::of)
+        }
+        Decision::Probe(primary) => have_probed(cx, &primary, candidate),
+        Decision::Fail(failure) => Err(failure),
+    }
+}
+
+fn log_verdict(cx: &Context, verdict: &Verdict, candidate: &NodeName) {
+    log::info!("election of {candidate}: {}", verdict_for_log(verdict, candidate, cx.cluster().resource()));
+}
+
+/// By what `from` has published. If that cannot be read, every node counts as reachable.
+fn has_no_route(cx: &Context, from: &NodeName, to: &NodeName) -> bool {
+    read_reachability(cx.cluster(), cx.deadline()).unwrap_or_default().has_no_route(from, to)
 }
 
 /// Marks this node's vote as new, and reads all votes.
@@ -153,14 +148,8 @@ pub(crate) fn stop_waiting_for_new_votes(cx: &Context) {
 
 /// Pacemaker lists an unmanaged instance in the notifications, but sends it none.
 fn is_any_notified(cx: &Context, nodes: &[NodeName]) -> bool {
-    let unmanaged = || members::unmanaged(cx.cluster(), cx.deadline());
-    !nodes.is_empty() && unmanaged().is_ok_and(|unmanaged| nodes.iter().any(|node| !unmanaged.contains(node)))
-}
-
-/// A primary whose node went into maintenance between its reload and its second promotion.
-fn forgotten_primary<'a>(cx: &Context, durable: &'a Durable) -> Option<&'a NodeName> {
-    let last = &durable.record.as_ref()?.primary;
-    (durable.in_maintenance.contains(last) && cx.primaries().is_reloaded(last.as_str())).then_some(last)
+    let Ok(unmanaged) = members::unmanaged(cx.cluster(), cx.deadline()) else { return false };
+    nodes.iter().any(|node| !unmanaged.contains(node))
 }
 
 /// Only a probe runs on that node. Without one, Pacemaker would try to promote the standbys until it gives them up.
@@ -170,8 +159,7 @@ fn have_probed(cx: &Context, primary: &NodeName, candidate: &NodeName) -> Result
     state::refresh(cx.cluster(), primary, cx.deadline()).map_err(Failure::of)
 }
 
-/// The scores by which Pacemaker picked the candidate. They are corrected only after this node has voted.
-fn scores_before(cx: &Context) -> Scores {
+fn read_scores(cx: &Context) -> Scores {
     cx.records().scores().unwrap_or_else(|error| {
         log::warn!("election: cannot read the promotion scores: {error}");
         Scores::new()
@@ -223,16 +211,6 @@ fn track_timeout(cx: &Context, votes: &[(NodeName, Vote)]) -> bool {
         );
     });
     over
-}
-
-/// Logs the verdict, and makes Pacemaker plan again when the candidate must not be promoted.
-fn carry_out(cx: &Context, verdict: &Verdict, candidate: &NodeName, before: &Scores) -> Result<(), Failure> {
-    log::info!("election of {candidate}: {}", verdict_for_log(verdict, candidate, cx.cluster().resource()));
-    let changes = correct(verdict, candidate, are_corrected(before, candidate, verdict));
-    if !changes.is_empty() && !write_scores(cx, &changes)? {
-        log::warn!("election: the corrected scores are not in the configuration yet; promote will refuse if necessary");
-    }
-    Ok(())
 }
 
 /// Writes the scores, and returns whether Pacemaker has seen them.
