@@ -4,6 +4,9 @@ pub mod ballots;
 pub mod candidacy;
 pub mod catch_up;
 pub(crate) mod cause;
+// Public only for the model checker.
+#[doc(hidden)]
+pub mod confirmation;
 pub mod count;
 pub mod coverage;
 pub mod disqualification;

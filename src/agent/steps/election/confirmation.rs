@@ -19,10 +19,11 @@ use crate::instance::files::promise;
 use crate::instance::wal::gap;
 use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
 use crate::policy::election::catch_up::refuse_stale_votes;
+use crate::policy::election::confirmation::{Step, next};
 use crate::policy::election::count::Round;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{DELIVERY, Wait, wait_for};
-use crate::policy::election::rules::{Grounds, Verdict, electorate};
+use crate::policy::election::rules::{Grounds, electorate};
 use crate::policy::election::words::{unsent_in_words, verdict_for_log};
 use crate::policy::lifecycle::promote::stand_ins;
 use crate::policy::sync::target::{Known, trusted};
@@ -80,7 +81,7 @@ struct Facts {
     /// The voters that any ballot names, without those that were lost since.
     among: Vec<NodeName>,
     ballots: Vec<(NodeName, Ballot)>,
-    durable: Durable,
+    records: Durable,
 }
 
 /// What fetches of WAL leave for the rounds after them.
@@ -175,7 +176,7 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
             wait_for_own_vote(cx, &mut awaited_own_vote)?;
             continue;
         };
-        let Facts { vote, voted_among, among, ballots, durable } = facts;
+        let Facts { vote, voted_among, among, ballots, records } = facts;
         if fetches.is_ballot_outdated {
             // However this action ends, the next node to be promoted must have the WAL that was fetched.
             voter::publish(cx, &Ballot::Vote(voted_among, vote.clone()))?;
@@ -186,27 +187,24 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
 
         // Pacemaker insists on this node, since the promotion is under way.
         let round =
-            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &durable, insists: true };
+            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &records, insists: true };
         let verdict = poll::judge_and_note_voters(cx, round)?;
         log::debug!("verdict of the confirmation: {verdict:?}, from {round:?}");
         let words = verdict_for_log(&verdict, &own, cx.cluster().resource());
-        match &verdict {
-            Verdict::Promote(grounds) => {
-                // Whatever the verdict says, a node is not promoted without a position of its own.
-                let Vote::At(reach) = &vote else { return Err(Failure::generic(words)) };
+        match next(round, &verdict) {
+            Step::Promote { grounds, reach } => {
                 // The vote counts WAL that was received. PostgreSQL ends recovery at the first record that it cannot read.
                 check_unreplayed(cx, reach.position, reach.to_replay)?;
                 log::info!("election of {own}: {words}");
                 let sync_setting = secure_commits(cx, round, grounds, session)?;
                 return Ok(note_victory(cx, round, reach.position, sync_setting));
             }
-            Verdict::CatchUp { from, theirs, .. } => {
+            Step::Fetch { from, until, is_lower_bound } => {
                 log::info!("election of {own}: {words}");
-                let their_vote = vote_of(from, &ballots);
-                let source_has_stayed = match catch_up::fetch(cx, from, *theirs, session, before_promotion(cx)) {
+                let source_has_stayed = match catch_up::fetch(cx, from, until, session, before_promotion(cx)) {
                     Ok(has_stayed) => has_stayed,
                     Err(why) => {
-                        let unsent = unsent_in_words(from, &their_vote);
+                        let unsent = unsent_in_words(from, &vote_of(from, &ballots));
                         return Err(Failure::generic(format!("{words}: {unsent}{why}")));
                     }
                 };
@@ -215,20 +213,13 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
                 }
                 // Even a fetch that was cut short may have brought some WAL.
                 fetches.is_ballot_outdated = true;
-                if matches!(their_vote, Vote::Unknown { .. }) {
+                if is_lower_bound {
                     fetches.hidden_source = Some(from.clone());
                 }
             }
-            // A failed promotion would have the server restarted, and its replay would begin again.
-            Verdict::Replays { other: None, .. } => wait_for_replay(cx, &mut awaited_replay, &words)?,
-            Verdict::Wait { others } => wait_for_votes(cx, &mut awaited_votes, others, &words)?,
-            Verdict::Replays { other: Some(_), .. }
-            | Verdict::Yield { .. }
-            | Verdict::DataElsewhere { .. }
-            | Verdict::DataInFork { .. }
-            | Verdict::Hidden { .. }
-            | Verdict::AnotherPrimary { .. }
-            | Verdict::Barred { .. } => return Err(Failure::generic(words)),
+            Step::AwaitReplay => wait_for_replay(cx, &mut awaited_replay, &words)?,
+            Step::AwaitVotes(others) => wait_for_votes(cx, &mut awaited_votes, others, &words)?,
+            Step::Refuse => return Err(Failure::generic(words)),
         }
     }
 }
@@ -241,9 +232,8 @@ fn gather_facts(
     session: Option<&Session>,
     lost: &[NodeName],
 ) -> Result<Option<Facts>, Failure> {
-    let records = cx.records();
-    let ((ballots, durable), settled_vote) =
-        concurrently(|| records.while_reading_durable(|| records.ballots()), || voter::settled_position(cx, session));
+    let read = || cx.records().while_reading_durable(|| cx.records().ballots());
+    let ((ballots, records), settled_vote) = concurrently(read, || voter::settled_position(cx, session));
     let ballots = ballots?;
     // Every promotion discards the votes, so one of this node's shows that the nodes were asked since the last.
     let Some(Ballot::Vote(voted_among, _)) = ballot_of(own, &ballots) else {
@@ -254,14 +244,14 @@ fn gather_facts(
     let mut among = electorate(ballots.iter().filter_map(electors));
     among.retain(|node| !lost.contains(node));
 
-    let durable = durable?;
+    let records = records?;
     let vote = match settled_vote {
         Some(vote) => vote,
         None => voter::unblock_and_await_position(cx, session)?,
     };
-    let vote = lineage::limit_to_cluster_history(cx, vote, &durable);
-    let durable = exclusion::disqualify_if_in_minority(cx, (own, &vote), &among, durable)?;
-    Ok(Some(Facts { vote, voted_among, among, ballots, durable }))
+    let vote = lineage::limit_to_cluster_history(cx, vote, &records);
+    let records = exclusion::disqualify_if_in_minority(cx, (own, &vote), &among, records)?;
+    Ok(Some(Facts { vote, voted_among, among, ballots, records }))
 }
 
 /// Waits for copies of this node's WAL, and sets `synchronous_standby_names` so that the record of synchronous commits
