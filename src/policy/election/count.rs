@@ -73,6 +73,16 @@ pub trait Questions {
 /// # Errors
 /// When [`Questions::on_record`] fails.
 pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Error> {
+    verdict_by(judge, round, ask)
+}
+
+/// The same with another rule in place of [`judge`]. The model checker shows by it that each part of that is needed.
+#[doc(hidden)]
+pub fn verdict_by<Q: Questions>(
+    judge: fn(&NodeName, &Poll<'_>, &OnRecord) -> Verdict,
+    round: Round<'_>,
+    ask: &Q,
+) -> Result<Verdict, Q::Error> {
     let Round { candidate, vote: own, among, ballots, durable, insists } = round;
     let votes = others_among(candidate, among, ballots);
     if let Some(refusal) = refusal(round, &votes, ask) {

@@ -192,7 +192,17 @@ fn is_for_a_person(cluster: &Cluster, state: &State) -> bool {
     up < usize::from(cluster.settings.quorum)
         || !standbys.iter().any(may_be_promoted)
         || (0..state.count).any(has_left)
+        || lacks_wal_before_last_promotion(state, &standbys)
         || state.nodes_where(|node| node.up && node.banned).next().is_some()
+}
+
+/// The manual: "While a node is being rewound or cloned, the last primary's position at its promotion counts as that
+/// primary's final position."
+fn lacks_wal_before_last_promotion(state: &State, standbys: &[u8]) -> bool {
+    let Some((promotion, last)) = state.configuration.record else { return false };
+    let is_rejoining = state.nodes_where(|node| node.up && node.instance == Instance::Void).next().is_some();
+    let has_it = |node: &u8| state.wal.has(state.node(*node).tip, state.wal.parent(promotion));
+    is_rejoining && !state.node(last).up && !standbys.iter().any(has_it)
 }
 
 /// The end in words.

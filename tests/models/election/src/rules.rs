@@ -1,15 +1,11 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
-use pgbaton::policy::election::ballots::{Ballots, may_leave_refusal};
 use pgbaton::policy::election::candidacy::{self, Objection, OnRecord};
 use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
 use pgbaton::policy::election::scores::{self, Plan, View};
-use pgbaton::policy::election::{disqualification, final_position, origin};
+use pgbaton::policy::election::{disqualification, final_position, origin, round};
 use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
-use pgbaton::types::{NodeName, Position, Rejoin, Role, Score, Timeline, Vote};
-
-/// What is left by whom counts: by the candidate, and by the votes.
-pub type Binding = fn(&[(NodeName, Position)], &NodeName, &[(NodeName, Vote)]) -> Vec<(NodeName, Position)>;
+use pgbaton::types::{NodeName, Rejoin, Role, Score, Timeline};
 
 /// Among whom a promotion is decided, by who voted among whom.
 pub type Electorate = fn(&[(NodeName, Vec<NodeName>)]) -> Vec<NodeName>;
@@ -17,24 +13,13 @@ pub type Electorate = fn(&[(NodeName, Vec<NodeName>)]) -> Vec<NodeName>;
 /// Whether what a node left is overtaken.
 pub type Overtaken = fn((&NodeName, Role, Timeline), Option<(&NodeName, Timeline)>, &[(NodeName, Timeline)]) -> bool;
 
-/// What the correction of scores goes by.
-#[derive(Clone, Debug)]
-pub struct Correction<'a> {
-    /// What the election has decided.
-    pub verdict: &'a Verdict,
-    /// Who was to be promoted.
-    pub candidate: &'a NodeName,
-    /// Whether the scores say so already, and the candidate was picked all the same.
-    pub corrected: bool,
-}
-
 /// The rules.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
     /// Who may be promoted.
     pub judge: fn(&NodeName, &Poll<'_>, &OnRecord) -> Verdict,
-    /// What becomes of the scores when the candidate may not.
-    pub correct: fn(&Correction<'_>) -> Vec<(NodeName, Score)>,
+    /// Gives the round wrong facts before its first step, so that the rule which would ask for them never applies.
+    pub misleads: fn(&mut round::Facts),
     /// The scores that a primary gives.
     pub plan: fn(&View<'_>) -> Plan,
     /// Whom a primary strikes off.
@@ -66,10 +51,6 @@ pub struct Rules {
     pub is_overtaken: Overtaken,
     /// Among whom a promotion is decided at its last moment, by who voted among whom.
     pub electorate: Electorate,
-    /// What of it counts in an election.
-    pub binding: Binding,
-    /// Whether a voter leaves the refusal of a candidate to one that has yet to vote again.
-    pub leaves_refusal: fn(&Verdict, &NodeName, &NodeName, &Ballots) -> bool,
     /// Whether the votes are discarded before a promotion.
     pub discards_votes: bool,
     /// Whether `promote` asks the election once more.
@@ -80,7 +61,7 @@ impl Default for Rules {
     fn default() -> Self {
         Rules {
             judge: election::judge,
-            correct: |about| scores::correct(about.verdict, about.candidate, about.corrected),
+            misleads: |_| {},
             plan: scores::plan,
             disqualify: disqualification::plan,
             objection: candidacy::objection,
@@ -96,8 +77,6 @@ impl Default for Rules {
             is_permanent: final_position::is_permanent,
             is_overtaken: final_position::is_overtaken,
             electorate: |papers| election::electorate(papers.iter().map(|(node, among)| (node, among.as_slice()))),
-            binding: election::binding,
-            leaves_refusal: may_leave_refusal,
             discards_votes: true,
             asks_again: true,
         }

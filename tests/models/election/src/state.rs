@@ -69,6 +69,18 @@ pub enum Paper {
     Left(At),
 }
 
+/// Whether a node has voted since the last refusal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Mark {
+    /// Nobody waits for its next vote.
+    #[default]
+    None,
+    /// It has.
+    New,
+    /// A refusal has counted its vote.
+    Counted,
+}
+
 /// A return that was begun.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Marker {
@@ -144,8 +156,8 @@ pub struct Node {
     pub score: Level,
     /// What it has published for an election.
     pub paper: Paper,
-    /// A refusal has counted that vote.
-    pub counted: bool,
+    /// Its entry in the tally.
+    pub mark: Mark,
     /// The nodes of that election, a bit for each.
     pub among: u8,
     /// What a stopped instance has, on record for as long as nothing withdraws it.
@@ -188,6 +200,8 @@ pub struct Plan {
     pub among: u8,
     /// Who has been notified, a bit for each.
     pub notified: u8,
+    /// The same transition has demoted a primary.
+    pub is_switchover: bool,
 }
 
 /// The situation.
@@ -277,6 +291,7 @@ impl State {
         to.put(u64::from(plan.candidate), 2);
         to.put(u64::from(plan.among), 4);
         to.put(u64::from(plan.notified), 4);
+        to.put(u64::from(plan.is_switchover), 1);
         pack_configuration(&self.configuration, &mut to);
         to.put(u64::from(self.wish), 3);
         for budget in [self.count, self.rows, self.faults, self.lapses, self.slips] {
@@ -296,7 +311,7 @@ impl State {
         }
         state.nodes = std::array::from_fn(|_| unpack_node(&mut from));
         let (is_planned, candidate) = (from.flag(), from.take(2));
-        let plan = Plan { candidate, among: from.take(4), notified: from.take(4) };
+        let plan = Plan { candidate, among: from.take(4), notified: from.take(4), is_switchover: from.flag() };
         state.plan = is_planned.then_some(plan);
         state.configuration = unpack_configuration(&mut from);
         state.wish = from.take(3);
@@ -306,9 +321,10 @@ impl State {
 }
 
 fn pack_node(node: &Node, to: &mut Writer) {
-    for flag in [node.up, node.cut, node.slip, node.banned, node.unfit, node.was_primary, node.here, node.counted] {
+    for flag in [node.up, node.cut, node.slip, node.banned, node.unfit, node.was_primary, node.here] {
         to.put(u64::from(flag), 1);
     }
+    to.put(node.mark as u64, 2);
     to.put(node.instance as u64, 3);
     to.put(u64::from(node.tip), 4);
     to.put(node.score as u64, 4);
@@ -336,7 +352,8 @@ fn pack_node(node: &Node, to: &mut Writer) {
 }
 
 fn unpack_node(from: &mut Reader<'_>) -> Node {
-    let [up, cut, slip, banned, unfit, was_primary, here, counted] = std::array::from_fn(|_| from.flag());
+    let [up, cut, slip, banned, unfit, was_primary, here] = std::array::from_fn(|_| from.flag());
+    let mark = [Mark::None, Mark::New, Mark::Counted][usize::from(from.take(2))];
     let (instance, tip, score) = (from.take(3), from.take(4), from.take(4));
     let (kind, at) = (from.take(3), from.take(4));
     Node {
@@ -347,7 +364,7 @@ fn unpack_node(from: &mut Reader<'_>) -> Node {
         unfit,
         was_primary,
         here,
-        counted,
+        mark,
         instance: INSTANCES[usize::from(instance)],
         tip,
         score: LEVELS[usize::from(score)],
@@ -458,7 +475,7 @@ mod tests {
         let begin = state.wal.append(row, Kind::Promotion, 14).unwrap();
         state.wal.note_hand_made(begin);
         state.configuration = Configuration { record: Some((begin, 3)), disqualified: 9 };
-        state.plan = Some(Plan { candidate: 3, among: 15, notified: 9 });
+        state.plan = Some(Plan { candidate: 3, among: 15, notified: 9, is_switchover: true });
         state.nodes[3] = Node {
             up: true,
             lacks: Disqualification::Known,
@@ -468,6 +485,7 @@ mod tests {
             paper: Paper::Left(row),
             left: Some(row),
             was_primary: true,
+            mark: Mark::Counted,
             among: 13,
             reserved: 15,
             published: Some(begin),

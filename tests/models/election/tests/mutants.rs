@@ -16,6 +16,7 @@ const LIMIT: Limit = Limit { states: 4_000_000, time: Duration::from_secs(120) }
 const ONE_FAULT: Settings = Settings { faults: 1, rows: 1, ..Settings::THREE };
 const STOPS: Settings =
     Settings { slips: 1, kinds: Kinds { stops: true, constraints: false, delays: false }, ..ONE_FAULT };
+const CONSTRAINTS: Settings = Settings { kinds: Kinds { stops: false, constraints: true, delays: false }, ..STOPS };
 
 /// What is found without a rule, with the words of the violation.
 fn found(settings: Settings, rules: Rules) -> Violation {
@@ -186,6 +187,18 @@ fn the_last_guard_asks_all_who_were_to_vote() {
 
 #[test]
 fn the_wait_for_new_votes_with_one_action_at_a_time() {
-    let rules = Rules { leaves_refusal: |_, _, _, _| false, ..Rules::default() };
+    let rules = Rules { misleads: |facts| facts.is_later_voter_notified = Some(false), ..Rules::default() };
     missed(Settings { throttled: true, lapses: 1, ..ONE_FAULT }, rules, "no primary is reached");
+}
+
+#[test]
+fn no_fetch_from_a_node_that_cannot_be_reached() {
+    let rules = Rules { misleads: |facts| facts.is_source_unreachable = Some(false), ..Rules::default() };
+    missed(CONSTRAINTS, rules, "is known not to reach");
+}
+
+#[test]
+fn no_yielding_in_vain_to_a_node_that_cannot_be_reached() {
+    let rules = Rules { misleads: |facts| facts.is_better_node_unreachable = Some(false), ..Rules::default() };
+    missed(CONSTRAINTS, rules, "is known not to reach");
 }

@@ -18,7 +18,14 @@ fn safe(name: &str, cluster: &Cluster) -> Report<Packed> {
     report
 }
 
-fn all_is_well(name: &str, settings: Settings) {
+/// Otherwise the search would prove nothing about these branches of the round.
+fn has_taken(cluster: &Cluster, steps: &[&str]) {
+    for step in steps {
+        assert!(cluster.advisor.has_taken(step), "no round takes the step {step}");
+    }
+}
+
+fn all_is_well(name: &str, settings: Settings) -> Cluster {
     let cluster = Cluster::new(settings);
     let report = safe(name, &cluster);
     for absent in [Absent::StayAway, Absent::ComeBack] {
@@ -29,6 +36,7 @@ fn all_is_well(name: &str, settings: Settings) {
             }
         }
     }
+    cluster
 }
 
 #[test]
@@ -64,7 +72,10 @@ fn three_nodes_with_bans_and_moves() {
     let kinds = Kinds { stops: false, constraints: true, delays: false };
     // Not yet that a primary is reached: a move to a node that has diverged is tried again and again, until Pacemaker gives
     // that node up, which the model does not know.
-    safe("constraints", &Cluster::new(Settings { faults: 1, slips: 1, rows: 1, kinds, ..Settings::THREE }));
+    let cluster = Cluster::new(Settings { faults: 1, slips: 1, rows: 1, kinds, ..Settings::THREE });
+    safe("constraints", &cluster);
+    has_taken(&cluster, &["ReadBallots", "CountWithoutRecords", "ReadRecords"]);
+    has_taken(&cluster, &["ReadScoresNow", "CountWithoutYielding", "AskIfSourceIsUnreachable"]);
 }
 
 #[test]
@@ -85,5 +96,7 @@ fn four_nodes_with_a_fault() {
 
 #[test]
 fn three_nodes_under_a_pacemaker_that_runs_one_action_at_a_time() {
-    all_is_well("throttled", Settings { throttled: true, faults: 1, lapses: 1, rows: 1, ..Settings::THREE });
+    let cluster =
+        all_is_well("throttled", Settings { throttled: true, faults: 1, lapses: 1, rows: 1, ..Settings::THREE });
+    has_taken(&cluster, &["AskIfAnyIsNotified"]);
 }

@@ -1,58 +1,109 @@
 //! The notifications before a promotion.
 
+use super::pacemaker::best;
 use super::{Found, Notice, Step};
 use crate::model::Cluster;
-use crate::state::{Instance, Level, Node, Paper, Plan, State, Undecided};
-use crate::translate::{Changes, Pick};
+use crate::state::{Instance, Level, Mark, Node, Paper, Plan, State, Undecided};
+use crate::translate::Changes;
+use crate::translate::election::{Confirmation, Ending, Voter};
+use crate::words::node as name;
 
 pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
     let Some(plan) = state.plan else { return };
     for number in (0..state.count).filter(|node| (plan.among & !plan.notified) >> node & 1 != 0) {
-        to.add(Step::Notify(number, Notice::Heard), notified(cluster, state, plan, number, Notice::Heard));
+        let mut notify = |state: &State, notice| {
+            to.try_add(Step::Notify(number, notice), notified(cluster, state, plan, number, notice));
+        };
+        notify(state, Notice::Heard);
+        if plan.is_switchover {
+            notify(state, Notice::UnsureOfTimeline);
+        }
+        if unreachable_from(state, plan.candidate) != 0 {
+            notify(state, Notice::UnawareOfCut);
+        }
         if state.lapses == 0 {
             continue;
         }
         let spent = State { lapses: state.lapses - 1, ..*state };
-        for notice in [Notice::Lost, Notice::Killed] {
-            to.add(Step::Notify(number, notice), notified(cluster, &spent, plan, number, notice));
+        notify(&spent, Notice::Lost);
+        notify(&spent, Notice::Killed);
+        if cluster.settings.throttled {
+            notify(&spent, Notice::Unnoticed);
         }
         if state.node(number).instance == Instance::Standby {
-            for notice in [Notice::NotKnown, Notice::AtLeast] {
-                to.add(Step::Notify(number, notice), notified(cluster, &spent, plan, number, notice));
-            }
+            notify(&spent, Notice::NotKnown);
+            notify(&spent, Notice::AtLeast);
         }
     }
 }
 
-fn notified(cluster: &Cluster, state: &State, plan: Plan, number: u8, notice: Notice) -> State {
+fn notified(cluster: &Cluster, state: &State, plan: Plan, number: u8, notice: Notice) -> Result<State, String> {
     let mut next = *state;
-    next.plan = Some(Plan { notified: plan.notified | 1 << number, ..plan });
+    let notified = plan.notified | 1 << number;
+    // Only notifications ask whether it is a switchover, so the states after the last one need not differ by that.
+    next.plan = Some(Plan { notified, is_switchover: plan.is_switchover && notified != plan.among, ..plan });
     if notice == Notice::Lost {
-        return next;
+        return Ok(next);
     }
-    let pick = if state.node(number).picked == plan.candidate + 1 { Pick::Again } else { Pick::First };
-    let vote = vote(state.node(number), notice);
     let node = next.node_mut(number);
+    let picked_before = node.picked;
     note(node, plan.candidate);
-    (node.paper, node.among) = (vote, plan.among);
-    node.counted &= notice == Notice::Killed;
-    let timed_out = node.undecided == Undecided::TooLong;
-    if notice == Notice::Killed || !is_complete(&next, plan.among) {
-        return next;
+    (node.paper, node.among) = (vote(node, notice), plan.among);
+    if notice == Notice::Killed {
+        return Ok(next);
     }
-    let own = next.node(plan.candidate).paper;
-    let (_, changes, leaving) = cluster.advisor.judge(&next, plan.candidate, own, plan.among, timed_out, pick);
-    let is_due = next.nodes_where(|node| node.counted).any(|node| plan.among >> node & 1 != 0);
-    if is_due && leaving >> number & 1 != 0 {
-        return next;
-    }
-    apply(&mut next, &changes);
+    let is_plain_vote = matches!(node.paper, Paper::At(_)) && notice != Notice::UnsureOfTimeline;
+    let voter = Voter {
+        number,
+        picked_before,
+        has_read_records: !(plan.is_switchover && is_plain_vote),
+        unreachable: if notice == Notice::UnawareOfCut { 0 } else { unreachable_from(state, plan.candidate) },
+    };
+    let outcome = cluster.advisor.round(&next, plan, voter);
     // Without throttling every node votes in every round, and the marks would only multiply the states.
-    if cluster.settings.throttled && changes.iter().any(Option::is_some) {
-        next.nodes.iter_mut().for_each(|node| node.counted = node.up);
-        next.plan = Some(Plan { notified: plan.among, ..plan });
+    if cluster.settings.throttled && outcome.marks_vote {
+        next.node_mut(number).mark = Mark::New;
     }
-    next
+    match outcome.ending {
+        Ending::Left => return Ok(next),
+        Ending::Allowed => {}
+        Ending::Refused { changes, counted } => {
+            apply(&mut next, &changes);
+            for node in (0..state.count).filter(|node| counted >> node & 1 != 0 && cluster.settings.throttled) {
+                next.node_mut(node).mark = Mark::Counted;
+            }
+        }
+    }
+    let has_changed_scores = (0..state.count).any(|node| next.node(node).score != state.node(node).score);
+    if !has_changed_scores {
+        no_fetch_in_vain(cluster, &next, plan.candidate, voter.unreachable)?;
+    } else if cluster.settings.throttled && notice != Notice::Unnoticed {
+        // Pacemaker aborts the transition, with the notifications that are still to come.
+        next.plan = None;
+    }
+    Ok(next)
+}
+
+/// The standbys that this node cannot connect to, a bit for each.
+fn unreachable_from(state: &State, number: u8) -> u8 {
+    let is_cut = state.node(number).cut;
+    let unreachable = state.nodes_where(|node| node.up && node.instance == Instance::Standby && (is_cut || node.cut));
+    unreachable.filter(|node| *node != number).fold(0, |bits, node| bits | 1 << node)
+}
+
+/// The manual says of a best node that cannot be reached: "No promotion is tried meanwhile."
+fn no_fetch_in_vain(cluster: &Cluster, state: &State, candidate: u8, unreachable: u8) -> Result<(), String> {
+    if unreachable == 0 || !best(state).contains(&candidate) {
+        return Ok(());
+    }
+    match cluster.advisor.confirmation(state, candidate) {
+        Confirmation::Fetch { from, .. } if unreachable >> from & 1 != 0 => Err(format!(
+            "{} is to be promoted, and is known not to reach {}, whose WAL it must fetch",
+            name(candidate),
+            name(from)
+        )),
+        Confirmation::Fetch { .. } | Confirmation::Promote { .. } | Confirmation::Refuse => Ok(()),
+    }
 }
 
 fn note(node: &mut Node, candidate: u8) {
@@ -63,7 +114,7 @@ fn note(node: &mut Node, candidate: u8) {
 }
 
 /// What a node says of itself. One that replays has the end of its WAL on disk, and says what it has replayed: less.
-pub(super) fn vote(node: &Node, notice: Notice) -> Paper {
+fn vote(node: &Node, notice: Notice) -> Paper {
     match (node.instance, notice) {
         (Instance::Standby, Notice::NotKnown) => Paper::Unknown,
         (Instance::Standby, Notice::AtLeast) => Paper::AtLeast(node.tip),
@@ -73,11 +124,6 @@ pub(super) fn vote(node: &Node, notice: Notice) -> Paper {
         // From its files.
         (Instance::Down | Instance::Failed | Instance::Held, _) => Paper::At(node.tip),
     }
-}
-
-fn is_complete(state: &State, among: u8) -> bool {
-    let has_voted = |node: u8| !matches!(state.node(node).paper, Paper::None | Paper::Left(_));
-    (0..state.count).filter(|node| among >> node & 1 != 0).all(has_voted)
 }
 
 /// Scores of nodes that are there.

@@ -20,6 +20,12 @@ use crate::words::node as name;
 pub enum Notice {
     /// It votes, and decides if it is the last.
     Heard,
+    /// The same in a switchover, on a node that does not know its timeline to be the cluster's, and reads the records.
+    UnsureOfTimeline,
+    /// The same, before the candidate's monitor has published which nodes it cannot reach.
+    UnawareOfCut,
+    /// The same, and a throttled Pacemaker goes on although the scores are corrected.
+    Unnoticed,
     /// It never comes.
     Lost,
     /// The agent is killed when it has voted.
@@ -195,6 +201,15 @@ impl fmt::Display for Step {
             }
             Step::Demote(node, how) => write!(f, "Pacemaker demotes {}; demote {how}", name(node)),
             Step::Notify(node, Notice::Heard) => write!(f, "pre-promote on {}", name(node)),
+            Step::Notify(node, Notice::UnsureOfTimeline) => {
+                write!(f, "pre-promote on {}, which reads the records for its vote", name(node))
+            }
+            Step::Notify(node, Notice::UnawareOfCut) => {
+                write!(f, "pre-promote on {}, before the cut is published", name(node))
+            }
+            Step::Notify(node, Notice::Unnoticed) => {
+                write!(f, "pre-promote on {}, and Pacemaker does not notice the scores", name(node))
+            }
             Step::Notify(node, Notice::Lost) => write!(f, "pre-promote on {} is lost", name(node)),
             Step::Notify(node, Notice::Killed) => write!(f, "pre-promote on {} is killed after its vote", name(node)),
             Step::Notify(node, Notice::NotKnown) => {

@@ -28,7 +28,7 @@ pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
     }
     let best = best(state);
     match state.primary() {
-        None => best.iter().for_each(|node| to.add(Step::Plan(*node), planned(state, *node))),
+        None => best.iter().for_each(|node| to.add(Step::Plan(*node), planned(state, *node, false))),
         Some(primary) if best.contains(&primary) => {}
         Some(primary) => move_away(cluster, state, primary, &best, to),
     }
@@ -41,7 +41,7 @@ fn move_away(cluster: &Cluster, state: &State, primary: u8, best: &[u8], to: &mu
             to.add(Step::Demote(primary, how), demoted);
         }
         for successor in best {
-            to.add(Step::Switch(primary, *successor, how), planned(&demoted, *successor));
+            to.add(Step::Switch(primary, *successor, how), planned(&demoted, *successor, true));
         }
     }
 }
@@ -83,10 +83,10 @@ fn rate(state: &State, number: u8) -> Option<u8> {
 }
 
 /// A plan to promote this node.
-fn planned(state: &State, candidate: u8) -> State {
+fn planned(state: &State, candidate: u8, is_switchover: bool) -> State {
     let runs = |instance| matches!(instance, Instance::Standby | Instance::Primary | Instance::Void);
     let among = state.nodes_where(|node| node.up && runs(node.instance)).fold(0, |bits, node| bits | 1 << node);
-    State { plan: Some(Plan { candidate, among, notified: 0 }), ..*state }
+    State { plan: Some(Plan { candidate, among, notified: 0, is_switchover }), ..*state }
 }
 
 /// The primary is stopped and started as a standby.

@@ -1,12 +1,12 @@
 //! `promote`: the last guard, and the promotion itself. Here it is judged whether the rules were right.
 
-use super::election::{apply, vote};
+use super::election::apply;
 use super::pacemaker::{best, demote, outdate, restarted};
-use super::{Demotion, Found, Notice, Promotion, Step};
+use super::{Demotion, Found, Promotion, Step};
 use crate::judge;
 use crate::model::Cluster;
-use crate::state::{Node, Paper, Plan, State, Undecided};
-use crate::translate::{Decision, Pick};
+use crate::state::{Instance, Mark, Paper, Plan, State};
+use crate::translate::election::Confirmation;
 use crate::wal::Kind;
 
 pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
@@ -35,14 +35,13 @@ pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
 }
 
 fn promote(cluster: &Cluster, state: &State, plan: Plan, how: Promotion) -> Result<State, String> {
-    let Some((left_out, from)) = confirmed(cluster, state, plan.candidate) else {
-        let nodes = state.nodes.map(|node| Node { counted: false, ..node });
-        return Ok(restarted(cluster, &State { nodes, ..*state }, plan.candidate));
-    };
     let mut caught_up = *state;
-    if let Some(from) = from {
-        caught_up.node_mut(plan.candidate).tip = state.node(from).tip;
-    }
+    let Some(left_out) = catch_up_until_elected(cluster, &mut caught_up, plan.candidate) else {
+        for node in caught_up.nodes.iter_mut().filter(|node| node.mark == Mark::Counted) {
+            node.mark = Mark::None;
+        }
+        return Ok(restarted(cluster, &caught_up, plan.candidate));
+    };
     let (state, mut next) = (&caught_up, caught_up);
     let timeline = reserve(cluster, &mut next, plan.candidate);
     if how == Promotion::KilledBefore {
@@ -55,7 +54,7 @@ fn promote(cluster: &Cluster, state: &State, plan: Plan, how: Promotion) -> Resu
     };
     next.plan = None;
     let node = next.node_mut(plan.candidate);
-    (node.instance, node.tip, node.published) = (crate::state::Instance::Primary, begin, None);
+    (node.instance, node.tip, node.published) = (Instance::Primary, begin, None);
     if how == Promotion::KilledAfter {
         let demoted = demote(cluster, &next, plan.candidate, Demotion::Clean);
         return Ok(restarted(cluster, &demoted, plan.candidate));
@@ -64,34 +63,38 @@ fn promote(cluster: &Cluster, state: &State, plan: Plan, how: Promotion) -> Resu
     Ok(next)
 }
 
-/// Who is left out, and from whom what is missing is fetched first, when the election allows the promotion: it is asked
-/// again, with the position of now.
-fn confirmed(cluster: &Cluster, state: &State, candidate: u8) -> Option<(u8, Option<u8>)> {
+/// Who is left out, if the election allows the promotion. WAL that was fetched stays even if it does not.
+fn catch_up_until_elected(cluster: &Cluster, state: &mut State, candidate: u8) -> Option<u8> {
     let node = state.node(candidate);
-    if !cluster.advisor.rules().asks_again {
-        return (node.instance == crate::state::Instance::Standby).then_some((0, None));
-    }
-    if matches!(node.paper, Paper::None | Paper::Left(_)) || node.instance != crate::state::Instance::Standby {
+    if node.instance != Instance::Standby {
         return None;
     }
-    let own = vote(node, Notice::Heard);
-    let timed_out = node.undecided == Undecided::TooLong;
-    let among = cluster.advisor.electorate(state);
-    match cluster.advisor.judge(state, candidate, own, among, timed_out, Pick::Promoting) {
-        (Decision::Promote(left_out), ..) => Some((left_out, None)),
-        (Decision::CatchUp(from), ..) if serves(state, from, candidate) => {
-            let mut next = *state;
-            next.node_mut(candidate).tip = state.node(from).tip;
-            confirmed(cluster, &next, candidate).map(|(left_out, further)| (left_out, further.or(Some(from))))
+    if !cluster.advisor.rules().asks_again {
+        return Some(0);
+    }
+    if matches!(node.paper, Paper::None | Paper::Left(_)) {
+        return None;
+    }
+    loop {
+        match cluster.advisor.confirmation(state, candidate) {
+            Confirmation::Promote { left_out } => return Some(left_out),
+            Confirmation::Fetch { from, votes_hold } if serves(state, from, candidate) => {
+                let tip = state.node(from).tip;
+                let node = state.node_mut(candidate);
+                (node.tip, node.paper) = (tip, Paper::At(tip));
+                if !votes_hold {
+                    return None;
+                }
+            }
+            Confirmation::Fetch { .. } | Confirmation::Refuse => return None,
         }
-        _ => None,
     }
 }
 
 /// Whether the candidate gets what this node has.
 fn serves(state: &State, from: u8, candidate: u8) -> bool {
     let (theirs, ours) = (state.node(from), state.node(candidate));
-    let runs = theirs.up && theirs.instance == crate::state::Instance::Standby;
+    let runs = theirs.up && theirs.instance == Instance::Standby;
     runs && !theirs.cut && !ours.cut && ours.tip != theirs.tip && state.wal.has(theirs.tip, ours.tip)
 }
 

@@ -1,58 +1,28 @@
 //! From a state to the facts that the rules take, and from their verdicts back. The verdicts are remembered: the rules are
 //! pure, and the same facts come a million times.
 
+pub mod election;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use pgbaton::policy::election::candidacy::{CAME_BACK_ALONE, Disqualification, Objection, OnRecord};
-use pgbaton::policy::election::count::unless_futile;
 use pgbaton::policy::election::disqualification;
-use pgbaton::policy::election::final_position::{Facts, FinalPosition, last_before};
-use pgbaton::policy::election::rules::{Poll, Verdict, insists};
+use pgbaton::policy::election::final_position::{Facts, FinalPosition};
+use pgbaton::policy::election::rules::Verdict;
 use pgbaton::policy::election::scores::{Connected, GRACE, View};
 use pgbaton::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
-use pgbaton::types::{
-    Ballot, History, Lsn, NodeName, Position, Reach, Rejoin, Role, Score, SenderState, SystemId, Timeline, Vote,
-};
+use pgbaton::types::{History, Lsn, NodeName, Position, Rejoin, Role, Score, SenderState, SystemId, Timeline};
 
-use crate::rules::{Correction, Rules};
+use self::election::{Confirmation, Outcome};
+use crate::rules::Rules;
 use crate::set::Quickly;
-use crate::state::{Away, Configuration, Instance, LEVELS, Level, Marker, NODES, Node, Paper, State};
+use crate::state::{Away, Instance, LEVELS, Level, Marker, NODES, Node, Paper, State};
 use crate::wal::{At, Tree};
 
 /// Bytes of a record: more than the differences that do not turn the order of the scores.
 const LENGTH: u64 = 32 << 20;
-
-/// How it comes that this node is the candidate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pick {
-    /// It was picked.
-    First,
-    /// It was picked the last time as well, and not promoted.
-    Again,
-    /// It is being promoted.
-    Promoting,
-}
-
-/// What an election decides.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Decision {
-    /// Promote, without the nodes of these bits.
-    Promote(u8),
-    /// This node is better.
-    Yield(u8),
-    /// Fetch what this node has.
-    CatchUp(u8),
-    /// Ask again.
-    Wait,
-    /// A stopped node has more.
-    DataElsewhere(u8),
-    /// There is a primary.
-    AnotherPrimary(u8),
-    /// What is on record speaks against it.
-    Barred,
-}
 
 /// How an instance was stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,12 +67,12 @@ pub type Changes = [Option<Level>; NODES];
 type Memory<V> = RefCell<HashMap<[u64; 6], V, Quickly>>;
 
 /// What was told before, or is now.
-fn remembered<V: Copy>(memory: &Memory<V>, key: Key, tell: impl FnOnce() -> V) -> V {
+fn remembered<V: Clone>(memory: &Memory<V>, key: Key, tell: impl FnOnce() -> V) -> V {
     if let Some(known) = memory.borrow().get(&key.0) {
-        return *known;
+        return known.clone();
     }
     let reported = tell();
-    memory.borrow_mut().insert(key.0, reported);
+    memory.borrow_mut().insert(key.0, reported.clone());
     reported
 }
 
@@ -112,7 +82,14 @@ pub struct Advisor {
     rules: Rules,
     rejoin: Rejoin,
     names: [NodeName; NODES],
-    decisions: Memory<(Decision, Changes, u8)>,
+    verdicts: Memory<Verdict>,
+    outcomes: Memory<Outcome>,
+    confirmations: Memory<Confirmation>,
+    /// The names of the steps that some round has taken.
+    taken: RefCell<BTreeSet<&'static str>>,
+    electorates: Memory<u8>,
+    objections: Memory<Option<Objection>>,
+    reinstatements: Memory<bool>,
     plans: Memory<Judgement>,
     returns: Memory<Return>,
 }
@@ -121,14 +98,19 @@ impl Advisor {
     /// An advisor with these rules.
     #[must_use]
     pub fn new(rules: Rules, rejoin: Rejoin) -> Advisor {
-        let memory = || RefCell::new(HashMap::default());
         Advisor {
             rules,
             rejoin,
             names: std::array::from_fn(name),
-            decisions: memory(),
-            plans: RefCell::new(HashMap::default()),
-            returns: RefCell::new(HashMap::default()),
+            verdicts: Memory::default(),
+            outcomes: Memory::default(),
+            confirmations: Memory::default(),
+            taken: RefCell::default(),
+            electorates: Memory::default(),
+            objections: Memory::default(),
+            reinstatements: Memory::default(),
+            plans: Memory::default(),
+            returns: Memory::default(),
         }
     }
 
@@ -142,106 +124,19 @@ impl Advisor {
         self.names.iter().position(|name| name == node).unwrap_or(NODES) as u8
     }
 
-    /// The verdict over `candidate`, whose own paper is given, the scores that are to be corrected, and a bit for each node
-    /// that may leave this to a later voter.
-    pub fn judge(
-        &self,
-        state: &State,
-        candidate: u8,
-        own: Paper,
-        among: u8,
-        timed_out: bool,
-        pick: Pick,
-    ) -> (Decision, Changes, u8) {
-        let mut key = Key::new();
-        key.put(candidate, 2).put(u8::from(timed_out), 1).put(pick as u8, 2).put(among, 4);
-        put_paper(&mut key, &state.wal, own);
-        for node in 0..state.count {
-            put_paper(&mut key, &state.wal, state.node(node).paper);
-            put_at(&mut key, &state.wal, state.node(node).left);
-            key.put(state.node(node).score as u8, 4).put(u8::from(state.node(node).unfit), 1);
-            key.put(state.node(node).reserved, 4);
-        }
-        put_configuration(&mut key, &state.wal, &state.configuration);
-        remembered(&self.decisions, key, || self.judge_anew(state, candidate, own, among, timed_out, pick))
-    }
-
-    fn judge_anew(
-        &self,
-        state: &State,
-        candidate: u8,
-        own: Paper,
-        among: u8,
-        timed_out: bool,
-        pick: Pick,
-    ) -> (Decision, Changes, u8) {
-        let is_among = |node: &u8| among >> node & 1 != 0;
-        let reported = |node: u8, paper| with_fitness(vote(&state.wal, paper), state.node(node).unfit);
-        let others = (0..state.count).filter(|node| *node != candidate && is_among(node));
-        let votes: Vec<_> = others.map(|node| (self.name(node), reported(node, state.node(node).paper))).collect();
-        let left: Vec<_> = (0..state.count).flat_map(|node| self.left_by(state, node)).collect();
-        let own = reported(candidate, own);
-        let (name, on_record) = (self.name(candidate), self.on_record(state));
-        let judge = |insists| {
-            unless_futile(&name, &own, &votes, &on_record, |node, own, votes| {
-                let final_positions = &(self.rules.binding)(&left, node, votes);
-                let poll = Poll { own, votes, final_positions, absent: &[], timed_out, insists, can_fetch: true };
-                (self.rules.judge)(node, &poll, &on_record)
-            })
-        };
-        let mut verdict = judge(pick == Pick::Promoting);
-        let is_corrected = |to: &NodeName| {
-            pick == Pick::Again
-                && state.node(candidate).score <= Level::Candidate
-                && state.node(self.number(to)).score >= Level::Elected
-        };
-        let corrected = matches!(&verdict, Verdict::Yield { to, .. } if is_corrected(to));
-        // A third pick is not told from the second.
-        let insists = matches!(&verdict, Verdict::Yield { theirs, ours, .. } if insists(2, *theirs, ours));
-        if corrected && insists {
-            verdict = judge(true);
-        }
-        let changes = (self.rules.correct)(&Correction { verdict: &verdict, candidate: &name, corrected });
-        let all = votes.into_iter().chain([(name.clone(), own)]);
-        let ballots = all.map(|(node, vote)| (node, Ballot::Vote(Vec::new(), vote))).collect();
-        let leaving =
-            (0..state.count).filter(|node| (self.rules.leaves_refusal)(&verdict, &self.name(*node), &name, &ballots));
-        (self.decision(&verdict), self.changes(changes), leaving.fold(0, |bits, node| bits | 1 << node))
-    }
-
     /// Among whom a promotion is decided at its last moment.
     #[must_use]
     pub fn electorate(&self, state: &State) -> u8 {
         let voted = |node: &Node| !matches!(node.paper, Paper::None | Paper::Left(_));
-        let papers = state.nodes_where(voted).map(|node| (self.name(node), self.set(state, state.node(node).among)));
-        let papers: Vec<_> = papers.map(|(node, among)| (node, among.into_iter().collect::<Vec<_>>())).collect();
-        self.bits(&(self.rules.electorate)(&papers))
-    }
-
-    fn decision(&self, verdict: &Verdict) -> Decision {
-        match verdict {
-            Verdict::Promote(grounds) => {
-                Decision::Promote(grounds.left_out().fold(0, |bits, (node, _)| bits | 1 << self.number(node)))
-            }
-            Verdict::Yield { to, .. } => Decision::Yield(self.number(to)),
-            Verdict::CatchUp { from, .. } => Decision::CatchUp(self.number(from)),
-            Verdict::Wait { .. } | Verdict::Replays { .. } => Decision::Wait,
-            Verdict::DataElsewhere { node, .. } | Verdict::DataInFork { node, .. } | Verdict::Hidden { node, .. } => {
-                Decision::DataElsewhere(self.number(node))
-            }
-            Verdict::AnotherPrimary { node } => Decision::AnotherPrimary(self.number(node)),
-            Verdict::Barred { .. } => Decision::Barred,
+        let mut key = Key::new();
+        for node in &state.nodes {
+            key.put(u8::from(voted(node)), 1).put(node.among, 4);
         }
-    }
-
-    fn left_by(&self, state: &State, node: u8) -> impl Iterator<Item = (NodeName, Position)> {
-        let private = match state.node(node).paper {
-            Paper::Left(at) => Some(at),
-            _ => None,
-        };
-        let name = self.name(node);
-        let left = [private, state.node(node).left].into_iter().flatten();
-        left.map(move |at| (name.clone(), last_before(position(&state.wal, at)))).collect::<Vec<_>>().into_iter()
+        remembered(&self.electorates, key, || {
+            let among = |node| Vec::from_iter(self.set(state, state.node(node).among));
+            let papers: Vec<_> = state.nodes_where(voted).map(|node| (self.name(node), among(node))).collect();
+            self.bits(&(self.rules.electorate)(&papers))
+        })
     }
 
     /// What the stopped instance of this node leaves, and whether that is permanent: what it has told, the record that its
@@ -368,13 +263,17 @@ impl Advisor {
         (0..state.count).filter(|node| bits >> node & 1 != 0).map(|node| self.name(node)).collect()
     }
 
+    fn disqualifications(&self, state: &State) -> BTreeMap<NodeName, Disqualification> {
+        let alone = || Disqualification { from: None, since: String::new(), why: CAME_BACK_ALONE.to_owned() };
+        self.set(state, state.configuration.disqualified).into_iter().map(|node| (node, alone())).collect()
+    }
+
     fn on_record(&self, state: &State) -> OnRecord {
-        let lacks = || Disqualification { from: None, since: String::new(), why: CAME_BACK_ALONE.to_owned() };
         let timeline = |number: u8| Timeline(u32::from(number));
         let reserved = state.nodes_where(|node| node.up && node.reserved > 0);
         OnRecord {
             has_claim: false,
-            lacks: self.set(state, state.configuration.disqualified).into_iter().map(|node| (node, lacks())).collect(),
+            lacks: self.disqualifications(state),
             last: state.configuration.record.map(|(at, by)| (self.name(by), timeline(state.wal.timeline(at)))),
             witnessed: reserved.map(|node| (self.name(node), timeline(state.node(node).reserved))).collect(),
         }
@@ -383,8 +282,10 @@ impl Advisor {
     /// What on record speaks against this node.
     #[must_use]
     pub fn objection(&self, state: &State, node: u8) -> Option<Objection> {
-        let timeline = Timeline(u32::from(state.wal.timeline(state.node(node).tip)));
-        (self.rules.objection)(&self.name(node), Some(timeline), &self.on_record(state))
+        let timeline = state.wal.timeline(state.node(node).tip);
+        remembered(&self.objections, *key_of_records(state).put(node, 2).put(timeline, 4), || {
+            (self.rules.objection)(&self.name(node), Some(Timeline(timeline.into())), &self.on_record(state))
+        })
     }
 
     /// Whether it stands for election all the same. Pacemaker takes an instance that is on its way for a standby.
@@ -404,8 +305,10 @@ impl Advisor {
     /// Whether this node, which came back alone, stands again. Nobody else strikes off the last primary.
     #[must_use]
     pub fn reinstates_itself(&self, state: &State, node: u8) -> bool {
-        let nodes: Vec<_> = (0..state.count).map(|node| self.name(node)).collect();
-        (self.rules.reinstates_itself)(&self.name(node), &nodes, &self.standbys(state), &self.on_record(state))
+        remembered(&self.reinstatements, *key_of_records(state).put(node, 2), || {
+            let nodes: Vec<_> = (0..state.count).map(|node| self.name(node)).collect();
+            (self.rules.reinstates_itself)(&self.name(node), &nodes, &self.standbys(state), &self.on_record(state))
+        })
     }
 
     /// Whether this node, which comes back, may have been passed over.
@@ -464,6 +367,7 @@ impl Advisor {
 }
 
 /// The facts in few words, and how many bits of them are in use.
+#[derive(Clone, Copy)]
 struct Key([u64; 6], u32);
 
 impl Key {
@@ -482,27 +386,15 @@ impl Key {
     }
 }
 
-fn put_configuration(key: &mut Key, wal: &Tree, configuration: &Configuration) {
-    key.put(configuration.disqualified, 4).put(configuration.record.map_or(0, |(_, by)| by), 2);
-    put_at(key, wal, configuration.record.map(|(at, _)| at));
-}
-
-fn put_at(key: &mut Key, wal: &Tree, at: Option<At>) {
-    key.put(at.map_or(0, |at| wal.timeline(at)), 4).put(at.map_or(0, |at| wal.depth(at)), 5);
-}
-
-fn put_paper(key: &mut Key, wal: &Tree, paper: Paper) {
-    let (kind, at) = match paper {
-        Paper::None => (0, None),
-        Paper::At(at) => (1, Some(at)),
-        Paper::Unknown => (2, None),
-        Paper::AtLeast(at) => (3, Some(at)),
-        Paper::Primary => (4, None),
-        Paper::Void => (5, None),
-        Paper::Left(at) => (6, Some(at)),
-    };
-    key.put(kind, 3);
-    put_at(key, wal, at);
+/// All that [`Advisor::on_record`] and [`Advisor::standbys`] depend on.
+fn key_of_records(state: &State) -> Key {
+    let mut key = Key::new();
+    let (timeline, last) = state.configuration.record.map_or((0, 0), |(at, by)| (state.wal.timeline(at), by));
+    key.put(state.configuration.disqualified, 4).put(timeline, 4).put(last, 2);
+    for node in &state.nodes {
+        key.put(u8::from(node.up), 1).put(node.instance as u8, 3).put(node.reserved, 4);
+    }
+    key
 }
 
 /// Every promotion on the way: its number, its place in the WAL, and who it is.
@@ -531,25 +423,6 @@ fn end(wal: &Tree, at: At) -> Lsn {
 
 fn position(wal: &Tree, at: At) -> Position {
     Position { timeline: Timeline(u32::from(wal.timeline(at))), end: end(wal, at) }
-}
-
-fn vote(wal: &Tree, paper: Paper) -> Vote {
-    let unknown = |at_least| Vote::Unknown { why: "it is still replaying".to_owned(), at_least };
-    match paper {
-        Paper::None | Paper::Left(_) => Vote::Silent,
-        Paper::At(at) => Vote::At(Reach::from(position(wal, at))),
-        Paper::Unknown => unknown(None),
-        Paper::AtLeast(at) => unknown(Some(position(wal, at))),
-        Paper::Primary => Vote::Primary,
-        Paper::Void => Vote::Void,
-    }
-}
-
-fn with_fitness(vote: Vote, unfit: bool) -> Vote {
-    match vote {
-        Vote::At(reach) if unfit => Vote::At(Reach { unfit: Some("its replay is delayed".to_owned()), ..reach }),
-        vote => vote,
-    }
 }
 
 fn history(wal: &Tree, at: At) -> History {
