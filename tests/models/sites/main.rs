@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "../count.rs"]
+mod count;
 mod steps;
 mod world;
 

@@ -1,10 +1,12 @@
 //! What can happen next at one site, and the properties that each step must keep.
 
+use pgbaton::policy::election::durable::Durable;
 use pgbaton::policy::election::origin::next_timeline;
 use pgbaton::policy::site::activation::{self, Facts, Plan, Token};
 use pgbaton::policy::site::adoption::{Identity, Refusal, Step, end_of_gap, is_second_writer, judge};
-use pgbaton::types::{Lsn, Position, Role, Timeline};
+use pgbaton::types::{Lsn, NodeName, Position, Role, Timeline, Vote};
 
+use crate::count;
 use crate::world::{Log, SYSTEM, Site, World};
 
 /// A property that does not hold.
@@ -63,9 +65,18 @@ fn require(holds: bool, otherwise: Broken) -> Result<(), Broken> {
 /// The election of one site, which `tests/models/election` checks in detail. A timeline that is neither on record
 /// nor reserved counts as made by hand.
 fn elect(site: &Site) -> Option<usize> {
-    let mut voters = site.nodes.iter().filter(|node| node.is_up);
-    let is_vouched = voters.any(|node| !node.is_disqualified && node.log.timeline() >= site.record.timeline());
-    site.best().filter(|best| is_vouched && site.nodes[*best].log.timeline() <= site.highest().max(site.reserved))
+    let best = site.best().filter(|best| site.nodes[*best].log.timeline() <= site.highest().max(site.reserved))?;
+    let names: [NodeName; 2] = ["node", "second"].map(|name| name.parse().unwrap());
+    let (mut votes, mut records) = (Vec::new(), Durable { record: Some(site.last_primary()), ..Durable::default() });
+    for (name, node) in names.iter().zip(site.nodes) {
+        if node.is_up {
+            votes.push((name.clone(), Vote::At(node.log.position().into())));
+        }
+        if node.is_disqualified {
+            records.lacks.insert(name.clone(), count::disqualification());
+        }
+    }
+    count::elects(&names[best], votes, &records, SYSTEM).then_some(best)
 }
 
 impl Turn<'_> {

@@ -95,9 +95,13 @@ impl Site {
         self.record.timeline().max(self.announced)
     }
 
-    pub(crate) fn with_known<T>(&self, decide: impl FnOnce(Known<'_>) -> T) -> T {
+    pub(crate) fn last_primary(&self) -> Record {
         let primary = if self.is_own { "node" } else { "other_site" }.parse().unwrap();
-        let record = Record { system: SYSTEM, primary, history: self.record.history() };
+        Record { system: SYSTEM, primary, history: self.record.history() }
+    }
+
+    pub(crate) fn with_known<T>(&self, decide: impl FnOnce(Known<'_>) -> T) -> T {
+        let record = self.last_primary();
         let announced = (self.announced > 0).then_some(Timeline(self.announced));
         decide(Known { record: Some(&record), announced, system: Some(SYSTEM) })
     }

@@ -22,6 +22,8 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod copies;
+#[path = "../count.rs"]
+mod count;
 mod flaws;
 mod guards;
 mod logs;

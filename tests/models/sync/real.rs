@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use pgbaton::policy::election::candidacy::{self, Disqualification, OnRecord, doubts_on_return};
-use pgbaton::policy::election::coverage::covered;
-use pgbaton::policy::election::rules::{Poll, Verdict, judge};
+use pgbaton::policy::election::candidacy::{self, OnRecord, doubts_on_return};
+use pgbaton::policy::election::durable::Durable;
 use pgbaton::policy::sync::guards::{self, Membership, obstacle};
 use pgbaton::policy::sync::next;
 use pgbaton::policy::sync::target::{self, Known};
@@ -13,6 +12,7 @@ use pgbaton::types::{
     self, Lsn, NodeName, Nodes, Position, Rank, Recorded, StandbyNames, SyncMethod, SystemId, Timeline, Vote,
 };
 
+use crate::count;
 use crate::search::Memo;
 use crate::values::{Claim, Node, Record, Set, Setting, counts};
 
@@ -219,20 +219,8 @@ impl Real {
     /// Whether the candidate, which is one of the voters, is promoted.
     pub(crate) fn elects(&self, candidate: Node, reports: Vec<Report>, record: Record, ledger: Ledger) -> bool {
         self.verdicts.get((candidate, reports.clone(), record, ledger), || {
-            let name = &self.names[candidate.0];
-            let (own, votes): (Vec<_>, Vec<_>) = self.votes(&reports).into_iter().partition(|(voter, _)| voter == name);
-            let (own, votes) = (&own[0].1, &votes[..]);
-            let poll = Poll {
-                own,
-                votes,
-                final_positions: &[],
-                absent: &[],
-                timed_out: true,
-                insists: false,
-                can_fetch: false,
-            };
-            let verdict = covered(judge(name, &poll, &self.on_record(ledger)), &self.recorded(record), name, votes);
-            matches!(verdict, Verdict::Promote(_))
+            let records = Durable { claim: self.recorded(record), ..self.records(ledger) };
+            count::elects(&self.names[candidate.0], self.votes(&reports), &records, SystemId(1))
         })
     }
 
@@ -244,8 +232,8 @@ impl Real {
 
     /// Whether a node that has just come back disqualifies itself.
     pub(crate) fn doubts(&self, node: Node, present: Set, ledger: Ledger) -> bool {
-        let facts =
-            candidacy::DoubtFacts { own: &self.names[node.0], nodes: &self.names, on_record: &self.on_record(ledger) };
+        let on_record = &OnRecord { has_claim: true, ..self.records(ledger).on_record() };
+        let facts = candidacy::DoubtFacts { own: &self.names[node.0], nodes: &self.names, on_record };
         doubts_on_return::<()>(facts, None, || Ok(false), || Ok(self.list(present))).unwrap()
     }
 
@@ -277,11 +265,14 @@ impl Real {
         }
     }
 
-    fn on_record(&self, ledger: Ledger) -> OnRecord {
-        let confirmed = || Disqualification { from: None, since: String::new(), why: String::new() };
-        let lacks = self.list(ledger.disqualified).into_iter().map(|name| (name, confirmed())).collect();
-        let last = ledger.last.map(|node| (self.names[node.0].clone(), Timeline(1)));
-        OnRecord { lacks, last, has_claim: true, ..OnRecord::default() }
+    fn records(&self, ledger: Ledger) -> Durable {
+        let lacks = self.list(ledger.disqualified).into_iter().map(|name| (name, count::disqualification())).collect();
+        let last_primary = |node: Node| types::Record {
+            system: SystemId(1),
+            primary: self.names[node.0].clone(),
+            history: "1@0/0".parse().unwrap(),
+        };
+        Durable { lacks, record: ledger.last.map(last_primary), ..Durable::default() }
     }
 
     fn small_set<'a>(&self, names: impl IntoIterator<Item = &'a NodeName>) -> Set {
