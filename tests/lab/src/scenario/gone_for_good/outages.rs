@@ -63,6 +63,8 @@ pub(in crate::scenario) fn of_the_cluster(lab: &Lab) -> Verdict {
     after_typing(lab, "node-standby", "pcs node standby --all")?;
     after_typing(lab, "constraint", &ban_everywhere(lab, "pgsql-clone"))?;
     lab.clear_moves()?;
+    // The nodes are started one by one, and Pacemaker fences the last if it has quorum long before that.
+    lab.nodes().iter().for_each(|node| lab.expect_fencing(node));
     outage(lab, "cluster-down", |_| lab.stop_services(&lab.nodes()))?;
     lab.nodes().iter().try_for_each(|node| lab.expect(node, "systemctl start pacemaker", &[0]).map(drop))?;
     outage(lab, "agent-entry", |_| {
