@@ -10,7 +10,7 @@ use crate::policy::overview::facts::Source;
 use crate::policy::overview::loss::{Loss, may_end_by_itself};
 use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
-use crate::types::{Recorded, SyncMode, for_shell, listed};
+use crate::types::{NodeName, Recorded, SyncMode, for_shell, listed};
 
 /// Pacemaker's unit requires Corosync's, but not the quorum device's.
 fn start(facts: &Facts) -> &'static str {
@@ -222,11 +222,23 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
             let command = cures::alter_system(facts, "synchronous_standby_names", "");
             finding.last_resort_on(&primary.name, condition, command);
         }
-        // With `sync=on` the agent stops waiting by itself.
+        (Grade::Error, Ok(SyncMode::On)) => {
+            if let Some(absent) = absent_majority(facts) {
+                let command = facts.own(&format!("node remove {}", listed(absent.iter().copied(), " ")));
+                finding.last_resort(format!("{} are gone for good", listed(absent, " and ")), command);
+            }
+        }
         _ => {}
     }
     finding.see(cures::agents_log(facts));
     Ok(())
+}
+
+/// Only these keep a primary with `sync=on` and a forced quorum from going on alone: they could elect without it.
+fn absent_majority(facts: &Facts) -> Option<Vec<&NodeName>> {
+    let members = facts.overview.status.members.iter().filter(|it| !it.is_remote);
+    let absent: Vec<_> = members.clone().filter(|it| it.presence == Presence::Offline).map(|it| &it.name).collect();
+    (absent.len() * 2 > members.count()).then_some(absent)
 }
 
 pub(super) fn zones(facts: &Facts, sheet: &mut Sheet) -> Checked {

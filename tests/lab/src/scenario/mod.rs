@@ -706,7 +706,7 @@ pub(crate) const ALL: &[Scenario] = &[
     with_systemd("outages_of_the_cluster", gone_for_good::outages::of_the_cluster),
     on_two_nodes("lasting_fault_of_two", gone_for_good::drawn::round),
     with_quorum_device("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round),
-    scenario("lasting_fault_of_three", gone_for_good::drawn::round),
+    with_systemd("lasting_fault_of_three", gone_for_good::drawn::round),
     on_these_machines("two_nodes_from_creation_to_three", two_nodes::without_a_device, fencing::create::THREE),
     on_these_machines(
         "two_nodes_and_a_device_from_creation_to_three",

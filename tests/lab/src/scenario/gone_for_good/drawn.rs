@@ -73,6 +73,9 @@ fn play(lab: &Lab, round: Round) -> Verdict {
     if round.sync != "off" {
         lab.use_sync(Rule::Any(1), &[("sync", round.sync)])?;
     }
+    if lab.plan.systemd && round.fault == Fault::AllButOneMachine {
+        start_pcsd(lab, survivor)?;
+    }
     let client = lab.writing_client()?;
     client.wait_for_rows(50)?;
     lab.declare_wreck("its fault stays");
@@ -90,6 +93,14 @@ fn play(lab: &Lab, round: Round) -> Verdict {
     let may_have_lost_the_only_copy =
         round.sync == "off" && (round.hits_primary || round.fault == Fault::MachineDuringSwitchover);
     if was_announced || may_have_lost_the_only_copy { Ok(()) } else { report.assert_nothing_lost() }
+}
+
+/// `pgbaton node remove` needs it, as any cluster has it that `pgbaton create` has made.
+fn start_pcsd(lab: &Lab, here: &str) -> Verdict {
+    const START: &str = "echo hacluster:secret | chpasswd && chage --expiredate -1 hacluster && systemctl start pcsd";
+    lab.nodes().iter().try_for_each(|node| lab.expect(node, START, &[0]).map(drop))?;
+    let log_in = format!("pcs host auth {} -u hacluster -p secret >&2", lab.nodes().join(" "));
+    lab.expect(here, &log_in, &[0]).map(drop)
 }
 
 /// Returns the machines that are gone.
