@@ -47,6 +47,16 @@ fn format_1_is_read_and_written_whole() {
     assert_contains(&written, &stored, "notes");
 }
 
+/// An older release drops all notes if one has another shape, such as `null` for a number. So the samples only ever get
+/// further names. They have those of 0.4.0 that are still written, and all that were added since.
+#[test]
+fn the_stored_names_and_shapes_stay() {
+    let (full, empty) = (include_str!("every-name.json"), include_str!("empty.json"));
+    let value = |text: &str| serde_json::from_str::<Value>(text).unwrap();
+    assert_eq!(serde_json::to_value(loaded(full)).unwrap(), value(full));
+    assert_eq!(serde_json::to_value(Notes::default()).unwrap(), value(empty));
+}
+
 fn assert_contains(written: &Value, stored: &Value, name: &str) {
     match stored {
         Value::Object(fields) => fields.iter().for_each(|(name, value)| assert_contains(&written[name], value, name)),
