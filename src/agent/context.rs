@@ -92,7 +92,7 @@ impl Context {
 
     /// Whether the running postmaster is the one that the agent has promoted, or has found to be the cluster's primary.
     pub(crate) fn runs_promoted_server(&self) -> bool {
-        let promoted = self.notes.load().origin.promoted_server;
+        let promoted = self.notes.load().origin.promoted_server();
         promoted.is_some() && promoted == progress::postmaster_identity(self.instance())
     }
 }

@@ -88,7 +88,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
 /// Whether the running server was ordered to promote, by the agent or by an administrator.
 fn pending_promotion(cx: &Context) -> Promotion {
     promotion(
-        cx.notes.load().origin.promotion.map(|note| (note.postmaster, note.hangs)),
+        cx.notes.load().origin.pending_promotion(),
         || progress::postmaster_identity(cx.instance()),
         || signal_file::has_promote_signal(cx.instance()),
     )
@@ -98,7 +98,7 @@ fn pending_promotion(cx: &Context) -> Promotion {
 fn step_down_without_server(cx: &Context) -> Outcome {
     left_behind::terminate(cx.instance());
     slots::finish_withdrawing_hold(cx, slots::begin_withdrawing_hold(cx));
-    if gone_counts_as_demoted(cx.notes.load().transition.stop_planned) {
+    if gone_counts_as_demoted(cx.notes.load().transition.stop_planned()) {
         log::info!("there is no server to demote; it is stopped");
         return Ok(ExitCode::Success);
     }
@@ -122,7 +122,7 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
     archive::end_archiver(cx);
     let ending = stopping::end(cx, time, &senders, &is_elsewhere)?;
     // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
-    cx.notes.change(|notes| notes.wal.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
+    cx.notes.change(|notes| notes.wal.note_handed_to(if ending == Ending::Fast { handed } else { Vec::new() }));
     let is_handed_over = is_last && ending == Ending::Fast;
     let launching = if is_handed_over { Launching::after_handing_over() } else { relaunch::as_noted(cx) };
     let has_all_wal = if is_handed_over { close.unwrap_or_default() } else { Vec::new() };
@@ -132,9 +132,9 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
 fn is_the_last_primary(cx: &Context) -> bool {
     let notes = cx.notes.load();
     is_the_clusters_primary(
-        notes.origin.promoted_server,
+        notes.origin.promoted_server(),
         || progress::postmaster_identity(cx.instance()),
-        notes.published.timeline.is_some(),
+        notes.published.timeline().is_some(),
         || cx.node.name().is_ok_and(|own| cx.is_the_only_primary(&own)),
     )
 }
@@ -143,12 +143,12 @@ fn is_the_last_primary(cx: &Context) -> bool {
 /// it. If the same transition stops this node, the restart is skipped: it would only delay the next promotion.
 fn restart_what_is_stuck(cx: &Context) -> Outcome {
     let withdrawing = begin_stepping_down(cx);
-    cx.notes.change(|notes| notes.wal.handed_to.clear());
+    cx.notes.change(|notes| notes.wal.note_handed_to(Vec::new()));
     log::warn!("stopping the server immediately: {}", progress::startup_in_words(cx.instance()));
     let ending = shutdown::stop_by_force(cx.instance(), budget(cx.deadline().remaining() * 6 / 10));
     let ending = ending.map_err(Failure::of)?;
     // The planned stop publishes this node's final position.
-    if cx.notes.load().transition.stop_planned == Some(true) {
+    if cx.notes.load().transition.is_stop_planned() {
         slots::finish_withdrawing_hold(cx, withdrawing.hold);
         return step_down_without_server(cx);
     }
@@ -172,7 +172,7 @@ fn start_after(
     }
     withdrawing.published.extend(archive::begin_handing_over(cx));
     let left = final_position::record_checkpoint(cx, ending);
-    let stays_down = cx.notes.load().transition.stop_planned == Some(true) && is_stopping_for_upgrade(cx.instance());
+    let stays_down = cx.notes.load().transition.is_stop_planned() && is_stopping_for_upgrade(cx.instance());
     let started = if stays_down { Ok(()) } else { deferred_start::start_or_defer(cx, launching, has_all_wal) };
     final_position::finish_publishing(cx, left);
     publication::finish_withdrawing(cx, withdrawing.published);

@@ -26,7 +26,7 @@ use crate::types::{ExitCode, Failure, LogFormat, excerpt};
 pub use context::Outcome;
 use context::{Context, print, reserve};
 
-use steps::change::requests;
+use steps::change::{parameters, requests};
 use steps::election::catch_up;
 use steps::server::rollback;
 use steps::{pgbouncer, site};
@@ -74,7 +74,7 @@ fn with_clone_after_upgrade(mut request: Request, action: Action) -> Request {
 /// Lets `pgbaton health` know the server that has been promoted, adopted or restarted as the primary.
 fn publish_mandate(Context { notes, request, .. }: &Context) {
     if let Some(Err(error)) =
-        notes.load().origin.promoted_server.map(|server| marks::publish_promoted(&request.resource, server))
+        notes.load().origin.promoted_server().map(|server| marks::publish_promoted(&request.resource, server))
     {
         log::warn!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary");
     }
@@ -86,7 +86,7 @@ fn act(action: Action, cx: &Context) -> Outcome {
     }
     let is_recurring = action == Action::Monitor && !cx.request.meta.probe;
     if is_recurring || action == Action::ReloadAgent {
-        reload::notice_change(cx);
+        parameters::notice_change(cx);
     } else if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
         requests::pass_over(cx);
     }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::context::{Context, Outcome};
-use super::notes::Notes;
+use super::notes::Event;
 use super::steps::change::{configuration, next_start};
 use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::primary::{origin, promotion_history, scoring};
 use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
-use super::steps::server::{recovery, takeover};
+use super::steps::server::{liveness, recovery, takeover};
 use super::steps::{
     archive, clients, follow, login_refused, reachability, rejoin, remedy, restored, site, slots, standby, sync,
     warnings,
@@ -17,13 +17,11 @@ use super::steps::{
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, processes, progress};
-use crate::instance::server::login;
 use crate::instance::{Session, Watch};
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::monitor::{Answer, Recovery, recovering, suspension, without_fork};
+use crate::policy::lifecycle::monitor::{Answer, Recovery, recovering};
 use crate::survey::server::{self, Observed};
-use crate::sys::ms_since_boot;
-use crate::types::{ExitCode, Failure, Role, Timeline};
+use crate::types::{ExitCode, Failure, Role};
 
 /// Reports whether the instance runs, and in which role. A rejoin in progress answers for itself; otherwise the
 /// server is observed, with a short wait for transient states. A recurring monitor then does the upkeep: scores on
@@ -32,8 +30,7 @@ use crate::types::{ExitCode, Failure, Role, Timeline};
 pub(crate) fn run(cx: &Context) -> Outcome {
     let probe = cx.request.meta.probe;
     if probe {
-        // This node may have been out of the cluster while its instance kept running.
-        cx.notes.change(|notes| (notes.presence.established, notes.report.kept_in_doubt) = (false, true));
+        cx.notes.forget_on(Event::Probe);
     }
     launch::cut_log(cx.instance());
     if !probe {
@@ -67,12 +64,12 @@ fn monitor_server(cx: &Context) -> Outcome {
         Observed::Running { role, session, refused } => (role, session, refused),
     };
     if role == Role::Standby {
-        fail_when_suspended(cx)?;
+        liveness::fail_when_suspended(cx)?;
     }
-    fail_when_unable_to_fork(cx, role, refused.as_deref())?;
+    liveness::fail_when_unable_to_fork(cx, role, refused.as_deref())?;
     let login_refused = report::note_login_refused(cx, refused.as_deref().map(|why| (role, why)));
     if refused.is_none() {
-        warn_of_renamed(cx);
+        liveness::warn_of_renamed(cx);
     }
     if probe || !cx.request.in_cluster() {
         show_again(cx, role);
@@ -90,23 +87,6 @@ fn report_exit(cx: &Context) -> Outcome {
     match launch::cause_of_exit(cx.instance(), cx.deadline().at_most(Duration::from_millis(200))) {
         Some(words) => Err(Failure::new(ExitCode::NotRunning, format!("{words}; the server has exited"))),
         None => Ok(ExitCode::NotRunning),
-    }
-}
-
-/// Fails a server that has admitted nobody for long, because it cannot fork. A restart frees its memory and processes.
-fn fail_when_unable_to_fork(cx: &Context, role: Role, refused: Option<&str>) -> Result<(), Failure> {
-    let now = ms_since_boot();
-    let fails_now = refused.is_some() && login::cannot_fork(cx.instance());
-    let since = fails_now.then(|| cx.notes.load().server.cannot_fork_since_ms.unwrap_or(now));
-    cx.notes.change(|notes| notes.server.cannot_fork_since_ms = since);
-    let (Some(since), Some(why)) = (since, refused) else { return Ok(()) };
-    let lasts = Duration::from_millis(now.saturating_sub(since));
-    match without_fork(role, lasts, progress::newest_login(cx.instance()), why) {
-        Answer::Failed(code, why) => {
-            cx.notes.change(|notes| notes.server.cannot_fork_since_ms = None);
-            Err(Failure::new(code, why))
-        }
-        Answer::Running(_) | Answer::RunningWithWarning(..) | Answer::NotRunning | Answer::LookAgain(_) => Ok(()),
     }
 }
 
@@ -136,33 +116,6 @@ fn look_after(cx: &Context, role: Role, session: Option<&Session>) -> Result<Opt
     warnings::look_after(cx, session);
     clients::listing::look_after(cx, role, session);
     Ok(condition)
-}
-
-/// Warns if the data directory was renamed: the server keeps running, but would not survive a restart.
-fn warn_of_renamed(cx: &Context) {
-    let data = cx.instance().data_directory();
-    if !data.exists() {
-        let data = data.display();
-        log::warn!(
-            "{data} no longer exists, but its server is still running; rename the directory back before the \
-             server is stopped"
-        );
-    }
-}
-
-/// Fails a standby whose WAL receiver or startup process is suspended: it looks healthy but makes no progress.
-fn fail_when_suspended(cx: &Context) -> Result<(), Failure> {
-    let found = progress::suspended_follower(cx.instance());
-    let now = ms_since_boot();
-    let before = cx.notes.load();
-    let judged = found.map(|(pid, title)| (pid, title, suspension(pid, before.server.suspended, now)));
-    let suspended = judged.as_ref().map(|(pid, _, (since, _))| (*pid, *since));
-    cx.notes.change(|notes| notes.server.suspended = suspended);
-    let Some((pid, title, (_, true))) = judged else { return Ok(()) };
-    Err(Failure::generic(format!(
-        "process {pid} ({title}) is suspended by a signal or a debugger, so this standby makes no progress; it \
-         must be restarted"
-    )))
 }
 
 /// Tracks a recovery that outlasts this monitor, and fails it if it is stuck. Otherwise the server may be restarted
@@ -195,7 +148,7 @@ fn look_after_recovery(cx: &Context, watch: &mut Watch) -> Outcome {
 /// Republishes this node's attributes. A probe that finds the instance running follows a restart of Pacemaker or of
 /// its controller. What was published before may be gone, and a failover needs the promotion scores first.
 fn show_again(cx: &Context, role: Role) {
-    cx.notes.change(Notes::publish_all_again);
+    cx.notes.forget_on(Event::AttributesLost);
     if !cx.request.in_cluster() {
         return;
     }
@@ -218,8 +171,7 @@ fn look_after_primary(cx: &Context, session: &Session) -> Result<Option<Conditio
         scoring::fail_when_unflushed(cx, session)?;
     }
     let condition = sync::upkeep::look_after(cx, session, condition);
-    let published = cx.notes.load().published.timeline;
-    candidacy::note_here(cx, Role::Primary, published.map(Timeline));
+    candidacy::note_here(cx, Role::Primary, cx.notes.load().published.timeline());
     archive::look_after_primary(cx, session);
     slots::maintain(cx, Role::Primary, session);
     promotion_history::add_wait_for_address(cx);

@@ -1,7 +1,7 @@
 //! `notify`: holds the election before a promotion, prepares a demotion, and follows the new primary.
 
 use super::context::{Context, Outcome};
-use super::notes::Notes;
+use super::notes::{Event, Notes};
 use super::steps::election::{final_position, lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
 use super::steps::server::deferred_start;
@@ -24,7 +24,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     log::debug!("notified of {:?}", cx.request.notification);
     if let Some((Moment::Post, operation)) = event {
         cx.notes.change(|notes| {
-            outdate(notes, operation);
+            notes.forget_on(Event::Completed(operation));
             note_promoted(cx, notes, operation);
         });
     }
@@ -42,7 +42,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         }
         Some((Moment::Pre, Operation::Demote)) => {
             let (departure, ()) = concurrently(|| deferred_start::planned_departure(cx), || prepare_demotion(cx));
-            cx.notes.change(|notes| notes.transition.departure = departure);
+            cx.notes.change(|notes| notes.transition.note_departure(departure));
         }
         Some((Moment::Post, Operation::Start)) => {
             cx.notes.change(|notes| notes.sync.note_started(&cx.request.notification.start));
@@ -77,10 +77,8 @@ fn has_crashed(cx: &Context) -> bool {
 fn note_promoted(cx: &Context, notes: &mut Notes, done: Operation) {
     let planned = &cx.request.notification;
     let is_new = done == Operation::Promote && !cx.is_candidate();
-    for node in planned.promoted.iter().chain(planned.promote.iter().filter(|_| is_new)).map(ToString::to_string) {
-        if !notes.history.seen_promoted.contains(&node) {
-            notes.history.seen_promoted.push(node);
-        }
+    for node in planned.promoted.iter().chain(planned.promote.iter().filter(|_| is_new)) {
+        notes.history.note_seen_promoted(node);
     }
 }
 
@@ -107,7 +105,7 @@ fn after_promotion(cx: &Context) {
     let candidates = &cx.request.notification.promote;
     let was_reloaded = || candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));
     let (timeline, reserved) = (reserved.flatten(), reserved.map(|known| known.map(|timeline| timeline.0)));
-    let before = cx.notes.load().election.reserved_timeline;
+    let before = cx.notes.load().election.reserved_timeline().map(|timeline| timeline.0);
     let is_decided = is_decided(reserved, before);
     log::debug!(
         "verdict on whether the election is over: {is_decided}, from the timeline {reserved:?} after {before:?}"
@@ -131,7 +129,7 @@ fn after_promotion(cx: &Context) {
         if is_decided || was_reloaded {
             notes.election.forget();
         }
-        notes.election.reserved_timeline = reserved.flatten();
+        notes.election.note_reserved(timeline);
     });
 }
 
@@ -141,32 +139,8 @@ fn prepare_stop(cx: &Context) {
     let Ok(own) = cx.node.name() else { return };
     let planned = &cx.request.notification;
     if planned.stop.contains(&own) {
-        cx.notes.change(|notes| notes.transition.start_planned = Some(planned.start.contains(&own)));
+        cx.notes.change(|notes| notes.transition.note_start_planned(planned.start.contains(&own)));
     } else {
         sync::upkeep::on_notification(cx, Occasion::BeforeStop);
-    }
-}
-
-/// Drops the notes that no longer hold after this operation completed somewhere in the cluster.
-fn outdate(notes: &mut Notes, done: Operation) {
-    notes.unlist_degraded_again();
-    if done != Operation::Demote {
-        notes.slots.forget_the_cluster();
-        notes.clients.query_due_ms = 0;
-    }
-    match done {
-        Operation::Promote => {
-            notes.scoring.roster = None;
-            notes.wal.handed_to.clear();
-            notes.standby.asked_for_claim_ms = None;
-        }
-        // An unknown receiver may be a cluster node now, and a node may have disqualified itself meanwhile.
-        Operation::Start => {
-            notes.logged.ignored_receivers.clear();
-            notes.scoring.roster = None;
-        }
-        // That node was, or may have been, the primary: its stream no longer proves that a primary is alive.
-        Operation::Demote => (notes.transition.stop_planned, notes.standby.upstream_trusted_until_ms) = (None, 0),
-        Operation::Stop => notes.standby.upstream_trusted_until_ms = 0,
     }
 }

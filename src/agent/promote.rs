@@ -36,7 +36,7 @@ enum Recovery {
 /// election confirmed and promotes. A hanging archive causes a restart without it; a stuck server fails the action
 /// early if another node can take over. An existing primary is accepted only if the agent promoted it.
 pub(crate) fn run(cx: &Context) -> Outcome {
-    cx.notes.change(|notes| notes.transition.deferred_start = None);
+    cx.notes.change(|notes| notes.transition.cancel_deferred_start());
     let mut launched = relaunch::as_noted(cx);
     let mut pace = Pace::up_to(Duration::from_millis(25));
     // A restart ends the watch on the startup process. The election outlasts it, since the server keeps its WAL.

@@ -7,7 +7,7 @@ use super::steps::sync;
 use crate::instance::server::observe;
 use crate::policy::sync::plan::Occasion;
 use crate::survey::node::ONE_LOOK;
-use crate::types::{ExitCode, Follow, Role, State};
+use crate::types::{ExitCode, Role, State};
 
 /// Obeys `request` and applies `settings`. The other parameters take effect in the monitor that follows at once.
 ///
@@ -32,26 +32,4 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         second_promotion::ask(cx);
     }
     Ok(ExitCode::Success)
-}
-
-/// Makes new parameters take effect at once. Every action reads them anew, but some checks are only made now and then,
-/// so the notes that would put those off are dropped.
-pub(crate) fn notice_change(cx: &Context) {
-    let parameters = &cx.request.parameters;
-    let digest = parameters.digest();
-    // A monitor goes on with the default of a malformed value.
-    if cx.notes.load().configuration.parameters != Some(digest) && cx.request.meta.interval_ms > 0 {
-        parameters.complaints().iter().for_each(|complaint| log::warn!("{complaint}"));
-    }
-    cx.notes.change(|notes| {
-        if notes.configuration.parameters.replace(digest).is_none_or(|before| before == digest) {
-            return;
-        }
-        (notes.configuration.loaded_at, notes.report.deep_interval_ms) = (None, None);
-        (notes.standby.asked_for_claim_ms, notes.sync.warning.checked) = (None, None);
-        notes.follow.follows_candidate |= parameters.follow() == Ok(Follow::Promoted);
-        notes.follow.asked_ms = None;
-        notes.slots.forget_the_cluster();
-        notes.slots.refused.clear();
-    });
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::context::{Context, Outcome};
 use super::fallback::Fallback;
-use super::notes::Notes;
+use super::notes::Event;
 use super::steps::election::{candidacy, unmonitored};
 use super::steps::server::takeover::Check;
 use super::steps::server::{deferred_start, startup};
@@ -22,7 +22,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     }
     unmonitored::disqualify_if_unmonitored(cx);
     deferred_start::before_start(cx);
-    cx.notes.change(Notes::forget_last_run);
+    cx.notes.forget_on(Event::Start);
     let stands = cx.directory().has_instance();
     // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,
     // and not a second time after that. This does not delay the server, whose start takes longer.

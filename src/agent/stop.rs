@@ -1,23 +1,17 @@
 //! `stop`: leaves no server process behind. It needs no SQL, no cluster and no valid configuration.
 
-use std::time::Duration;
-
 use super::context::{Context, Outcome};
+use super::notes::Event;
 use super::steps::election::final_position::{self, Ended};
-use super::steps::election::unmonitored;
+use super::steps::election::{exclusion, unmonitored};
 use super::steps::primary::publication;
 use super::steps::server::{stopping, takeover};
 use super::steps::{report, slots};
-use crate::cluster::members;
 use crate::instance::process::shutdown::Senders;
 use crate::instance::process::{left_behind, processes};
 use crate::instance::rejoin::supervisor;
 use crate::policy::lifecycle::stop::for_shutdown;
-use crate::sys::ms_since_boot;
 use crate::types::ExitCode;
-
-/// How long the cluster may take to say whether it has quorum.
-const QUORUM: Duration = Duration::from_secs(2);
 
 /// Terminates a rejoin worker and stops the server, by force if needed. Then records the final position for the
 /// next election, and withdraws what this node published. Fails, which leads to fencing, only if the worker or the
@@ -57,30 +51,12 @@ fn record_before_fencing(cx: &Context) {
     }
 }
 
-/// Notes a loss of quorum: the others may continue without this node, and on its return the cluster is not asked
-/// whether it was a member all along.
-fn note_loss_of_quorum(cx: &Context) {
-    if !members::has_quorum(cx.deadline().at_most(QUORUM)).unwrap_or(true) {
-        cx.notes
-            .change(|notes| notes.presence.cut_off_ms = notes.presence.cut_off_ms.or_else(|| Some(ms_since_boot())));
-    }
-}
-
-/// Returns whether this transition restarts the instance. If not, forgets what was in progress here, including an
-/// election that this node was waiting in.
+/// Returns whether this transition restarts the instance.
 fn begin_stop(cx: &Context) -> bool {
-    let mut restarts = false;
-    cx.notes.change(|notes| {
-        restarts = notes.transition.start_planned.take().unwrap_or(false);
-        notes.transition.deferred_start = None;
-        if !restarts {
-            notes.election.forget();
-            notes.server.relaunch = None;
-            notes.history.seen_promoted.clear();
-        }
-    });
+    let restarts = cx.notes.load().transition.is_start_planned();
+    cx.notes.forget_on(if restarts { Event::StopForRestart } else { Event::FinalStop });
     if !restarts && cx.request.in_cluster() {
-        note_loss_of_quorum(cx);
+        exclusion::note_loss_of_quorum(cx);
     }
     restarts
 }

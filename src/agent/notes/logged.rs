@@ -1,4 +1,4 @@
-//! What was logged already. Without these notes a message is repeated.
+//! The warnings that monitors have logged already. Without these notes a warning is repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,35 +18,19 @@ const MOST_LASTING: usize = 16;
 pub(crate) struct Logged {
     /// The recent warnings of monitors, by their gist.
     #[serde(rename = "recent_warnings")]
-    pub recent: BTreeMap<String, Warning>,
+    recent: BTreeMap<String, Warning>,
     /// The only one that releases up to 0.4.0 remembered.
     #[serde(rename = "refused")]
-    pub warning: Option<String>,
-    /// Names of WAL receivers that are not cluster nodes and have already been logged.
-    #[serde(rename = "ignored")]
-    pub ignored_receivers: Vec<String>,
-    /// The monitor's database role is not allowed to see the standbys' positions, and this has been logged.
-    #[serde(rename = "unseen")]
-    pub positions_hidden: bool,
-    /// What keeps this standby from following the promoted node, as already logged.
-    pub follow_problem: Option<String>,
-    /// Why the server refuses the agent's login, as already logged.
-    #[serde(rename = "shut_out")]
-    pub login_refused: Option<String>,
-    /// Writing that attribute failed, and this has been logged.
-    #[serde(rename = "state_untold")]
-    pub report_failed: bool,
-    /// Why the parameter `settings` is not applied, as already logged.
-    pub settings_refused: Option<String>,
+    warning: Option<String>,
 }
 
 /// A warning of one or more monitors.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Warning {
-    pub text: String,
+    pub(super) text: String,
     /// In how many monitors it has applied.
-    pub monitors: u64,
+    pub(super) monitors: u64,
     /// When it last did, in milliseconds since the boot.
     last_ms: u64,
     in_last_monitor: bool,

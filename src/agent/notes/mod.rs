@@ -1,27 +1,35 @@
 //! What one action leaves for the next on this node, until the node's next boot.
 //!
-//! The parts are of three kinds: what [`safety`] depends on, [`caches`], and what was [`logged`] already. In the file they
-//! are one flat JSON object, as every release reads it, so a stored name must be unique among all parts. Unknown names
-//! are ignored: a new field needs no new format. [`notebook`] reads and writes the file.
+//! Each subject in `steps` owns its parts, in its file `notes.rs`. Their fields are private to it: other subjects call
+//! a part's functions, or announce an [`Event`].
+//!
+//! In the file most parts are merged into one JSON object, as every release reads it, so a stored name must be unique
+//! among all parts. Unknown names are ignored: a new field needs no new format. [`notebook`] reads and writes the file.
 
-mod caches;
+mod event;
 mod logged;
 pub(super) mod notebook;
-mod safety;
-mod site;
-
-use std::time::Duration;
+mod timer;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use caches::{
-    ArchiveNote, ArchivingNotes, ClientNotes, HbaNotes, KeepSizeNotes, ReachabilityNotes, RecoveryNote, RelaunchNote,
-    Roster, ScoreMemory, SlotNotes,
-};
-pub(super) use safety::{DeferredStart, NotStreamingNote, PromotionNote};
-
-use crate::policy::sync::memory::Memory;
-use crate::sys::ms_since_boot;
+use super::steps::archive::notes::ArchivingNotes;
+use super::steps::change::notes::{AboutNotes, ConfigurationNotes, HbaNotes, NextStartNotes, RequestNotes};
+use super::steps::clients::notes::ClientNotes;
+use super::steps::election::notes::{ElectionNotes, PresenceNotes, StreamNotes};
+use super::steps::follow::notes::FollowNotes;
+use super::steps::primary::notes::{AbsenceNotes, HistoryNotes, OriginNotes, PublishedNotes, ScoringNotes, WalNotes};
+use super::steps::reachability::notes::ReachabilityNotes;
+use super::steps::rejoin::notes::RejoinNotes;
+use super::steps::remedy::notes::ReplayNotes;
+use super::steps::report::notes::ReportNotes;
+use super::steps::server::notes::{ServerNotes, TransitionNotes};
+use super::steps::site::notes::SiteNotes;
+use super::steps::slots::notes::{KeepSizeNotes, SlotNotes};
+use super::steps::sync::notes::{StandbyNamesNotes, SyncNotes};
+use super::steps::warnings::notes::WarningNotes;
+pub(super) use event::Event;
+pub(super) use timer::{now, time_since};
 
 /// The format of the notes. Those without one are in format 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,109 +47,95 @@ impl Default for Version {
 #[serde(default)]
 pub(super) struct Notes {
     version: Version,
+    #[serde(flatten)]
+    logged: logged::Logged,
 
+    pub archiving: ArchivingNotes,
     #[serde(flatten)]
-    pub origin: safety::OriginNotes,
+    pub requests: RequestNotes,
     #[serde(flatten)]
-    pub wal: safety::WalNotes,
+    pub about: AboutNotes,
     #[serde(flatten)]
-    pub presence: safety::PresenceNotes,
+    pub configuration: ConfigurationNotes,
+    pub hba: HbaNotes,
+    pub next_start: NextStartNotes,
+    pub clients: ClientNotes,
     #[serde(flatten)]
-    pub absences: safety::AbsenceNotes,
+    pub election: ElectionNotes,
     #[serde(flatten)]
-    pub checkpointer: safety::CheckpointerNotes,
+    pub presence: PresenceNotes,
     #[serde(flatten)]
-    pub requests: safety::RequestNotes,
+    pub stream: StreamNotes,
     #[serde(flatten)]
-    pub transition: safety::TransitionNotes,
-    pub sync: Memory,
-
+    pub follow: FollowNotes,
     #[serde(flatten)]
-    pub election: caches::ElectionNotes,
+    pub origin: OriginNotes,
     #[serde(flatten)]
-    pub scoring: caches::ScoringNotes,
+    pub wal: WalNotes,
     #[serde(flatten)]
-    pub published: caches::PublishedNotes,
+    pub absences: AbsenceNotes,
     #[serde(flatten)]
-    pub history: caches::HistoryNotes,
+    pub scoring: ScoringNotes,
     #[serde(flatten)]
-    pub server: caches::ServerNotes,
+    pub published: PublishedNotes,
     #[serde(flatten)]
-    pub standby: caches::StandbyNotes,
+    pub history: HistoryNotes,
+    pub reachability: ReachabilityNotes,
     #[serde(flatten)]
-    pub follow: caches::FollowNotes,
+    pub rejoin: RejoinNotes,
     #[serde(flatten)]
-    pub rejoin: caches::RejoinNotes,
+    pub replay: ReplayNotes,
     #[serde(flatten)]
-    pub report: caches::ReportNotes,
+    pub report: ReportNotes,
     #[serde(flatten)]
-    pub about: caches::AboutNotes,
+    pub server: ServerNotes,
     #[serde(flatten)]
-    pub configuration: caches::ConfigurationNotes,
-    pub hba: caches::HbaNotes,
-    pub next_start: caches::NextStartNotes,
-    pub reachability: caches::ReachabilityNotes,
-    pub clients: caches::ClientNotes,
-    pub slots: caches::SlotNotes,
-    pub site: site::SiteNotes,
-    pub keep_size: caches::KeepSizeNotes,
-    pub archiving: caches::ArchivingNotes,
-    pub warnings: caches::WarningNotes,
-
+    pub transition: TransitionNotes,
+    pub site: SiteNotes,
+    pub slots: SlotNotes,
+    pub keep_size: KeepSizeNotes,
     #[serde(flatten)]
-    pub logged: logged::Logged,
+    pub sync: SyncNotes,
+    #[serde(flatten)]
+    pub standby_names: StandbyNamesNotes,
+    pub warnings: WarningNotes,
 }
 
 impl Notes {
     /// The parts that a later action had better miss than find outdated.
     fn safety(&self) -> impl PartialEq {
-        let Notes { origin, wal, presence, absences, checkpointer, requests, transition, sync, .. } = self;
-        (origin, wal, presence, absences, checkpointer, requests, transition, sync)
+        let Notes { origin, wal, presence, absences, requests, transition, sync, .. } = self;
+        (origin, wal, presence, absences, requests, transition, sync)
     }
 
-    /// For a start: forgets what was true of the server that ran before.
-    pub(crate) fn forget_last_run(&mut self) {
-        self.origin.by_hand = false;
-        self.wal.handed_to.clear();
-        self.presence.established = false;
-        self.keep_size.read_at = None;
-        (self.archiving.due_ms, self.archiving.unpublished_since_ms) = (0, None);
-        self.next_start.digest = None;
-        self.rejoin.cloned_behind = false;
-        self.standby.followed_timeline = None;
-        self.standby.replay_progress = None;
-        (self.standby.looks_without_stream, self.standby.upstream_trusted_until_ms) = (0, 0);
-        (self.report.state_seen, self.report.state_shown) = (None, None);
+    /// Has each part forget what the event makes obsolete.
+    pub(crate) fn forget_on(&mut self, event: Event) {
+        self.archiving.forget_on(event);
+        self.about.forget_on(event);
+        self.configuration.forget_on(event);
+        self.next_start.forget_on(event);
+        self.clients.forget_on(event);
+        self.election.forget_on(event);
+        self.presence.forget_on(event);
+        self.stream.forget_on(event);
+        self.follow.forget_on(event);
+        self.origin.forget_on(event);
+        self.wal.forget_on(event);
+        self.absences.forget_on(event);
+        self.scoring.forget_on(event);
+        self.published.forget_on(event);
+        self.history.forget_on(event);
+        self.rejoin.forget_on(event);
+        self.replay.forget_on(event);
+        self.report.forget_on(event);
+        self.server.forget_on(event);
+        self.transition.forget_on(event);
+        self.slots.forget_on(event);
+        self.keep_size.forget_on(event);
+        self.sync.forget_on(event);
+        self.standby_names.forget_on(event);
+        self.warnings.forget_on(event);
     }
-
-    /// Makes this node publish everything again, because the cluster may have lost it.
-    pub(crate) fn publish_all_again(&mut self) {
-        self.published.lag.clear();
-        self.warnings.published_ms = None;
-        self.warnings.due_ms = 0;
-        self.clients.query_due_ms = 0;
-        self.slots.published_copies = None;
-        (self.archiving.published_extent, self.archiving.due_ms) = (None, 0);
-        (self.published.timeline, self.about.published) = (None, false);
-        self.published.oldest = self.published.oldest.take().map(|_| String::new());
-        (self.report.state_shown, self.slots.published) = (None, None);
-        (self.scoring.scores, self.scoring.roster) = (None, None);
-        (self.presence.established, self.standby.upstream_trusted_until_ms) = (false, 0);
-    }
-
-    /// A change in the cluster may have brought a new DC, to which every node reports its remembered results again.
-    pub(crate) fn unlist_degraded_again(&mut self) {
-        self.report.degraded_unlisted_ms = self.report.degraded_unlisted_ms.map(|_| 0);
-    }
-}
-
-pub(super) fn time_since(ms: impl Into<i128>) -> Duration {
-    let since = i128::from(ms_since_boot()).saturating_sub(ms.into());
-    Duration::from_millis(u64::try_from(since).unwrap_or(0))
-}
-
-pub(super) fn now() -> i64 {
-    i64::try_from(ms_since_boot()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -17,8 +17,8 @@ use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use nix::unistd::geteuid;
 use serde::Deserialize;
 
-use super::safety::Postmaster;
-use super::{Notes, Version, time_since};
+use super::{Event, Notes, Version, time_since};
+use crate::agent::steps::server::notes::Postmaster;
 use crate::sys::{Memo, ms_since_boot, repeats, replace_atomically, write_new};
 
 /// What must keep its name and form in every format. Without it a primary that was downgraded could not prove that the agent
@@ -57,7 +57,7 @@ impl Notebook {
             notes.unwrap_or_else(|| {
                 let Lasting { promoted_server } = serde_json::from_str(text).unwrap_or_default();
                 let mut notes = Notes::default();
-                notes.origin.promoted_server = promoted_server;
+                notes.origin.note_promoted_server(promoted_server);
                 notes
             })
         };
@@ -91,6 +91,11 @@ impl Notebook {
         let mut notes = before.clone();
         change(&mut notes);
         self.save(&notes, &before);
+    }
+
+    /// Drops the notes that the event makes obsolete.
+    pub(crate) fn forget_on(&self, event: Event) {
+        self.change(|notes| notes.forget_on(event));
     }
 
     /// Whether `pause` has passed since the time in this note. If so, the note gets the present time.

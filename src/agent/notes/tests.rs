@@ -2,11 +2,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::notebook::Notebook;
 use super::*;
+use crate::ocf::Operation;
 
 fn notebook() -> (TempDir, Notebook, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
@@ -20,20 +21,102 @@ fn loaded(text: &str) -> Notes {
     notebook.load()
 }
 
+fn get(notes: &Notes, name: &str) -> Value {
+    serde_json::to_value(notes).unwrap()[name].take()
+}
+
+fn set(notes: &mut Notes, name: &str, value: Value) {
+    let mut all = serde_json::to_value(&*notes).unwrap();
+    all[name] = value;
+    *notes = serde_json::from_value(all).unwrap();
+}
+
+/// The stored names whose values differ. A value that has become empty counts as one.
+fn changed(before: &Value, after: &Value, prefix: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    for (name, value) in before.as_object().unwrap().iter().filter(|(name, value)| after[name] != **value) {
+        if after[name].as_object().is_some_and(|fields| !fields.is_empty()) {
+            names.extend(changed(value, &after[name], &format!("{prefix}{name}.")));
+        } else {
+            names.push(format!("{prefix}{name}"));
+        }
+    }
+    names.sort();
+    names
+}
+
+const FORGOTTEN: [(Event, &str); 16] = [
+    (Event::Probe, "here"),
+    (
+        Event::Start,
+        "archiving.due_ms archiving.unpublished_since_ms by_hand cloned_behind fed_until_ms followed_timeline \
+         handed_to here keep_size.read_at looks_without_stream next_start.digest replay_progress state_seen \
+         state_shown",
+    ),
+    (Event::Recovered, "flushed"),
+    (Event::Streaming { has_lasted: false }, "relaunch"),
+    (Event::Streaming { has_lasted: true }, "cloned_behind relaunch"),
+    (Event::Promoted, "promotion relaunch"),
+    (
+        Event::SteppedDown,
+        "awaits_address_ms deep_interval_ms flush_progress handover_to missing promoted_at_ms published_timeline \
+         roster scores",
+    ),
+    (Event::StopForRestart, "deferred_start start_planned"),
+    (
+        Event::FinalStop,
+        "candidate deferred_start picked relaunch seen_promoted start_planned undecided_seen_ms undecided_since_ms \
+         undecided_voters",
+    ),
+    (
+        Event::Completed(Operation::Start),
+        "clients.query_due_ms degraded_unlisted_ms ignored roster slots.look_failed_ms slots.name_asked_ms \
+         slots.nodes_asked_ms",
+    ),
+    (
+        Event::Completed(Operation::Stop),
+        "clients.query_due_ms degraded_unlisted_ms fed_until_ms slots.look_failed_ms slots.name_asked_ms \
+         slots.nodes_asked_ms",
+    ),
+    (
+        Event::Completed(Operation::Promote),
+        "asked_for_claim_ms clients.query_due_ms degraded_unlisted_ms handed_to roster slots.look_failed_ms \
+         slots.name_asked_ms slots.nodes_asked_ms",
+    ),
+    (Event::Completed(Operation::Demote), "degraded_unlisted_ms fed_until_ms stop_planned"),
+    (
+        Event::ParametersChanged { follows_promoted: true },
+        "asked_for_claim_ms asked_whom_to_follow_ms deep_interval_ms settings_loaded_at slots.look_failed_ms \
+         slots.name_asked_ms slots.nodes_asked_ms slots.refused sync.warning.checked",
+    ),
+    (
+        Event::AttributesLost,
+        "about_published archiving.due_ms archiving.published_extent clients.query_due_ms fed_until_ms here \
+         published_lag published_oldest published_timeline roster scores slots.published slots.published_copies \
+         state_shown warnings.due_ms warnings.published_ms",
+    ),
+    (Event::StateAttributeLost, "about_published fed_until_ms"),
+];
+
 #[test]
-fn scores_are_believed_for_a_while_and_while_the_same_processes_send() {
-    let memory = ScoreMemory { read_ms: ms_since_boot(), senders: "7".to_owned(), ..ScoreMemory::default() };
-    assert!(memory.is_fresh("7"));
-    assert!(!memory.is_fresh("7 8"));
-    assert!(!ScoreMemory { read_ms: 0, ..memory.clone() }.is_fresh("7") || ms_since_boot() < 10_000);
+fn each_event_drops_its_notes_and_no_others() {
+    let full = loaded(include_str!("every-name.json"));
+    for (event, expected) in FORGOTTEN {
+        let mut notes = full.clone();
+        notes.forget_on(event);
+        let names = changed(&serde_json::to_value(&full).unwrap(), &serde_json::to_value(notes).unwrap(), "");
+        assert_eq!(names.join(" "), expected, "{event:?}");
+    }
 }
 
 #[test]
-fn what_is_told_again_is_still_to_be_withdrawn() {
+fn a_probe_and_new_parameters_raise_doubts() {
     let mut notes = Notes::default();
-    notes.published.oldest = Some("0/1000000".to_owned());
-    notes.publish_all_again();
-    assert_eq!(notes.published.oldest.as_deref(), Some(""));
+    notes.forget_on(Event::ParametersChanged { follows_promoted: false });
+    assert_eq!(notes, Notes::default());
+    notes.forget_on(Event::ParametersChanged { follows_promoted: true });
+    notes.forget_on(Event::Probe);
+    assert_eq!([get(&notes, "follows_candidate"), get(&notes, "kept_in_doubt")], [true, true]);
 }
 
 /// The sample has every name of format 1, none with its default value.
@@ -80,7 +163,7 @@ fn notes_in_another_format_are_dropped() {
         (r#"{"candidate":true"#, false),
     ] {
         let mut expected = Notes::default();
-        expected.election.candidate = is_read;
+        set(&mut expected, "candidate", json!(is_read));
         assert_eq!(loaded(text), expected, "{text}");
     }
 }
@@ -90,8 +173,8 @@ fn notes_are_read_back_and_damaged_ones_are_empty() {
     let (directory, notebook, path) = notebook();
     fs::remove_dir(&directory).unwrap();
     assert_eq!(notebook.load(), Notes::default());
-    notebook.change(|notes| notes.election.candidate = true);
-    assert!(notebook.load().election.candidate);
+    notebook.change(|notes| set(notes, "candidate", json!(true)));
+    assert_eq!(get(&notebook.load(), "candidate"), true);
     assert_eq!(loaded(&fs::read_to_string(&path).unwrap()), notebook.load());
     fs::write(&path, "{\"ignored\": 7").unwrap();
     assert_eq!(notebook.load(), Notes::default());
@@ -105,18 +188,20 @@ fn a_full_volume_leaves_safety_notes_current_or_absent() {
     let stored = || loaded(&fs::read_to_string(&path).unwrap());
     let too_long = "x".repeat(1 << 20);
     run(Command::new("mount").args(["-t", "tmpfs", "-o", "size=256k", "none"]));
-    notebook.change(|notes| notes.checkpointer.commits_wait_on = Some((4711, 123_456)));
+    notebook.change(|notes| set(notes, "commits_wait_on", json!([4711, 123_456])));
     fs::write(directory.path().join("filler"), &too_long).unwrap_err();
 
-    notebook.change(|notes| (notes.checkpointer.commits_wait_on, notes.origin.by_hand) = (None, true));
-    assert_eq!((stored().checkpointer.commits_wait_on, stored().origin.by_hand), (None, true));
-    notebook.change(|notes| notes.logged.warning = Some(too_long.clone()));
-    assert!(stored().origin.by_hand);
-    notebook.change(|notes| notes.wal.close = vec!["srv2".to_owned()]);
-    notebook.change(|notes| notes.wal.close = vec![too_long.clone()]);
-    assert!(stored().origin.by_hand && stored().wal.close.is_empty());
-    let words = [("srv2".to_owned(), too_long)].into();
-    notebook.change(|notes| notes.presence.not_streaming = Some(NotStreamingNote { since_ms: 1, words }));
+    notebook.change(|notes| {
+        set(notes, "commits_wait_on", Value::Null);
+        set(notes, "by_hand", json!(true));
+    });
+    assert_eq!((get(&stored(), "commits_wait_on"), stored().origin.is_by_hand()), (Value::Null, true));
+    notebook.change(|notes| set(notes, "refused", json!(too_long)));
+    assert!(stored().origin.is_by_hand());
+    notebook.change(|notes| set(notes, "close", json!(["srv2"])));
+    notebook.change(|notes| set(notes, "close", json!([too_long])));
+    assert!(stored().origin.is_by_hand() && stored().wal.close_standbys().is_empty());
+    notebook.change(|notes| set(notes, "unfed", json!({"since_ms": 1, "words": {"srv2": too_long}})));
     assert_eq!(notebook.load(), Notes::default());
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     run(Command::new("umount").arg("--lazy"));

@@ -46,7 +46,7 @@ fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
         .map_err(Failure::of)?;
     keep_own_score(cx, &own, deadline)?;
     let mut notes = before.clone();
-    let read = disqualifications::refresh_roster(cx, &own, None, &mut notes, deadline);
+    let read = disqualifications::reread_and_repair_records(cx, &own, None, &mut notes, deadline);
     // Any member with a running instance may be connected.
     let mut present = members::present(deadline).map_err(Failure::of)?;
     let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
@@ -59,7 +59,7 @@ fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
     disqualifications::write(cx, &look, disqualifications, &mut notes, deadline);
     cx.notes.save(&notes, &before);
     if let Some(timeline) =
-        notes.published.timeline.is_none().then(|| cx.timelines().own_timeline(deadline).known()).flatten()
+        notes.published.timeline().is_none().then(|| cx.timelines().own_timeline(deadline).known()).flatten()
     {
         publication::publish_timeline(cx, timeline, read, deadline);
     }

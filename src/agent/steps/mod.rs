@@ -18,6 +18,5 @@ pub(crate) mod server;
 pub(crate) mod site;
 pub(crate) mod slots;
 pub(crate) mod standby;
-pub(crate) mod standby_health;
 pub(crate) mod sync;
 pub(crate) mod warnings;

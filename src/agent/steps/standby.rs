@@ -3,7 +3,7 @@
 use super::election::{candidacy, exclusion, final_position, lineage};
 use super::report::{self, CALL};
 use super::server::overrides;
-use super::{archive, remedy, standby_health, sync};
+use super::{archive, remedy, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::instance::files::volume;
@@ -20,7 +20,7 @@ use crate::types::Role;
 pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
-    let (health, course) = standby_health::track(cx, session, &following);
+    let (health, course) = remedy::health::track(cx, session, &following);
     let streams = following.streams && !following.from_itself && course != Course::Abandoned;
     if streams {
         archive::look_after_standby(cx, session, &following);
@@ -71,7 +71,7 @@ pub(crate) fn look_after_restricted(cx: &Context) {
 
 /// For a standby that streams: its upstream now knows what is confirmed.
 fn forget_what_is_past(cx: &Context) {
-    cx.notes.change(|notes| notes.sync.confirmed = None);
+    cx.notes.change(|notes| notes.sync.forget_confirmed());
     forget_decided_election(cx);
 }
 
@@ -92,7 +92,7 @@ fn condition_of(cx: &Context, following: &Following, session: &Session, deadline
 /// no proof, since a receiver notices a lost primary late. A vote remains if the election was refused and the
 /// primary carried on.
 fn forget_decided_election(cx: &Context) {
-    let is_noted = cx.notes.load().election.undecided_since_ms.is_some();
+    let is_noted = cx.notes.load().election.is_undecided();
     let promoted = || cx.primaries().promoted_nodes(cx.deadline().at_most(CALL)).unwrap_or_default();
     if is_noted && !promoted().is_empty() {
         cx.node.name().iter().for_each(|own| final_position::withdraw_vote(cx, own));

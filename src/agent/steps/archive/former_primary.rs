@@ -35,7 +35,7 @@ pub(crate) fn end_archiver(cx: &Context) -> bool {
     let demotion = Demotion {
         mode: notes.archiving.mode,
         is_promotion_planned: !cx.request.notification.promote.is_empty(),
-        is_stop_planned: notes.transition.stop_planned == Some(true),
+        is_stop_planned: notes.transition.is_stop_planned(),
     };
     let ends = demotion.leaves_backlog();
     if ends {
@@ -48,7 +48,7 @@ pub(crate) fn end_archiver(cx: &Context) -> bool {
 pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
     let notes = cx.notes.load();
     let (timeline, size) = (notes.archiving.inherited_on?, notes.archiving.segment);
-    if notes.published.timeline != Some(timeline.0) {
+    if notes.published.timeline() != Some(timeline) {
         return None;
     }
     let history = timelines::lineage_of(cx.instance(), timeline).ok()?;

@@ -1,6 +1,7 @@
 //! Keeps the archive whole across a promotion; see [`crate::policy::archive`].
 
 mod former_primary;
+pub(crate) mod notes;
 mod primary;
 mod round;
 mod standby;
@@ -41,7 +42,7 @@ fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>)
     }
     cx.notes.change(|notes| {
         if round.notes.readings != before.readings {
-            notes.warnings.due_ms = 0;
+            notes.warnings.make_sample_due();
         }
         notes.archiving = round.notes;
     });

@@ -18,13 +18,13 @@ use crate::policy::archive::readings::ArchiveGap;
 use crate::policy::archive::refusal::Kept;
 use crate::policy::follow::address;
 use crate::sys::ms_since_boot;
-use crate::types::{Failure, History, Lsn, NodeName, Position, Timeline};
+use crate::types::{Failure, History, Lsn, NodeName, Position};
 
 /// Reading the standbys' offers runs a program, and a healthy cluster has none.
 const OFFERS_PAUSE_MS: u64 = 3 * PAUSE_MS;
 
 pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
-    let Some(own) = round.cx.notes.load().published.timeline.map(Timeline) else { return Ok(()) };
+    let Some(own) = round.cx.notes.load().published.timeline() else { return Ok(()) };
     let is_new = round.notes.inherited_on != Some(own);
     if !is_new && !round.is_due() {
         return Ok(());

@@ -2,8 +2,8 @@
 
 use std::io;
 
+use super::notes::ArchivingNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::ArchivingNotes;
 use crate::cluster::{archive, finish};
 use crate::instance::Session;
 use crate::instance::archive::status::{self, Wal};

@@ -28,7 +28,7 @@ pub(crate) fn note(cx: &Context, about: About) {
     let text = reports::about_text(&About { agent: VERSION.to_owned(), ..about });
     let notes = cx.notes.load();
     let text = reports::with_hba(reports::with_boot(text, &boot_id()), &notes.hba.report) + &notes.next_start.fields;
-    let text = text + &reports::unreached::field(&notes.reachability.unreached);
+    let text = text + &reports::unreached::field(notes.reachability.unreached());
     cx.notes.change(|notes| {
         notes.about.published &= notes.about.text == text;
         notes.about.text = text;

@@ -10,7 +10,7 @@ use crate::instance::server::{connect, loaded};
 use crate::policy::change::pending::{described, with_upgrade};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
-use crate::types::{About, SharedSettings, Timeline};
+use crate::types::{About, SharedSettings};
 
 /// For a running server. This costs nothing until a parameter changes or the server reads its files again. It works
 /// without a session too, so that a setting that locks the agent out can be taken back.
@@ -25,7 +25,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let notes = cx.notes.load();
     let loaded_at = session.map_or("", Session::loaded_at);
     let is_described = notes.configuration.loaded_at.as_deref() == Some(loaded_at);
-    let timeline = notes.published.timeline.or(notes.standby.followed_timeline).map(Timeline);
+    let timeline = notes.published.timeline().or(notes.stream.followed_timeline());
     let is_upgraded = session.and_then(Session::backend).is_some_and(|pid| processes::is_upgraded(cx.instance(), pid));
     if is_described && about::is_up_to_date(&notes, timeline, is_upgraded) {
         return;
@@ -85,10 +85,10 @@ fn apply_and_describe(cx: &Context, before: About, session: Option<&Session>, de
     let digest = wanted.as_ref().ok().map(SharedSettings::digest);
     let unstartable = cx.notes.load().configuration.unstartable.filter(|(failed, _)| Some(*failed) == digest);
     let refusal = applied.as_ref().err().cloned().or(unstartable.map(|(_, why)| why));
-    if let Some(why) = refusal.as_ref().filter(|_| cx.notes.load().logged.settings_refused != refusal) {
+    if let Some(why) = refusal.as_ref().filter(|_| cx.notes.load().configuration.settings_refused != refusal) {
         log::warn!("the parameter settings is not applied: {why}");
     }
-    cx.notes.change(|notes| notes.logged.settings_refused.clone_from(&refusal));
+    cx.notes.change(|notes| notes.configuration.settings_refused.clone_from(&refusal));
     let about = About { settings: digest, refusal, ..before };
     let shared = wanted.ok().filter(|_| applied.is_ok()).unwrap_or_default();
     let renewed = applied.ok().flatten();

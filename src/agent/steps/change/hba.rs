@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::about;
+use super::notes::HbaNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::HbaNotes;
 use crate::instance::files::settings;
 use crate::instance::files::shared_hba::{HbaFiles, changed_at, rules_in};
 use crate::instance::process::processes;

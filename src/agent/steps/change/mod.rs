@@ -4,6 +4,8 @@ pub(crate) mod about;
 pub(crate) mod configuration;
 mod hba;
 pub(crate) mod next_start;
+pub(crate) mod notes;
+pub(crate) mod parameters;
 mod reload;
 pub(crate) mod requests;
 pub(crate) mod restart;

@@ -8,7 +8,7 @@ use crate::agent::steps::rejoin;
 use crate::instance::process::marks::{self, Mark};
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
 use crate::policy::rejoin::discard::Disposal;
-use crate::sys::{ms_since_boot, now};
+use crate::sys::now;
 use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role};
 
 /// Makes sure that the present order is never obeyed.
@@ -45,7 +45,7 @@ fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
 
 /// The next monitors change the setting and the record.
 fn release(cx: &Context, standby: &NodeName) -> Reply {
-    cx.notes.change(|notes| notes.sync.note_released(standby, ms_since_boot()));
+    cx.notes.change(|notes| notes.sync.note_released(standby));
     Reply::Done
 }
 

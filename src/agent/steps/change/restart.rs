@@ -31,7 +31,7 @@ pub(super) fn run(cx: &Context, role: Role) -> Reply {
         Role::Primary => {
             let restarted = restart_primary(cx, found.session);
             // Also one that is still starting.
-            cx.notes.change(|notes| notes.origin.promoted_server = progress::postmaster_identity(cx.instance()));
+            cx.notes.change(|notes| notes.origin.note_promoted_server(progress::postmaster_identity(cx.instance())));
             restarted
         }
     };

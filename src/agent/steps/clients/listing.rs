@@ -3,8 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use super::notes::ClientNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::ClientNotes;
 use crate::cluster::cib::Cib;
 use crate::cluster::{self, ClusterError, members};
 use crate::instance::process::connections;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::exclusion::{self, QUESTIONS};
 use super::{final_position, misconfigured};
 use crate::agent::context::Context;
+use crate::agent::notes::Event;
 use crate::agent::steps::site::guard;
 use crate::agent::steps::sync::restoration;
 use crate::cluster::{Cluster, ClusterError, attributes, heartbeats, members, scores};
@@ -113,7 +114,7 @@ pub(crate) fn stand_again(cx: &Context) {
 /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
 pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
     let now = ms_since_boot();
-    if now < cx.notes.load().standby.upstream_trusted_until_ms {
+    if now < cx.notes.load().stream.upstream_trusted_until_ms {
         return true;
     }
     let (own, deadline) = (cx.node.name(), cx.deadline().at_most(QUESTIONS / 4));
@@ -130,7 +131,7 @@ pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
     } else {
         u64::MAX
     };
-    cx.notes.change(|notes| notes.standby.upstream_trusted_until_ms = until);
+    cx.notes.change(|notes| notes.stream.upstream_trusted_until_ms = until);
     true
 }
 
@@ -234,16 +235,14 @@ fn too_few_for_claim(
 
 /// Counts consecutive monitors that found the standby not streaming, and returns whether its stream is lost.
 pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
-    let looks = stream::monitors_without(cx.notes.load().standby.looks_without_stream, streams);
+    let looks = stream::monitors_without(cx.notes.load().stream.monitors_without, streams);
     cx.notes.change(|notes| {
-        // A WAL receiver that is about to be refused its WAL also streams for a moment.
-        notes.rejoin.cloned_behind &= !(streams && notes.standby.looks_without_stream == 0);
-        notes.standby.looks_without_stream = looks;
         if streams {
-            notes.server.relaunch = None;
+            notes.forget_on(Event::Streaming { has_lasted: notes.stream.monitors_without == 0 });
         } else {
-            notes.standby.upstream_trusted_until_ms = 0;
+            notes.stream.upstream_trusted_until_ms = 0;
         }
+        notes.stream.monitors_without = looks;
     });
     stream::is_lost(looks)
 }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::lineage;
+use super::notes::NotStreamingNote;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{NotStreamingNote, time_since};
+use crate::agent::notes::time_since;
 use crate::cluster::{finish, heartbeats, members, safety_records, scores};
 use crate::instance::files::{data_directory, promise};
 use crate::instance::position;
@@ -30,6 +31,9 @@ pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
 
 /// The time limit for each cluster operation on behalf of a standby that is not streaming.
 pub(crate) const TIME: Duration = Duration::from_secs(3);
+
+/// How long the cluster may take to say whether it has quorum.
+const QUORUM: Duration = Duration::from_secs(2);
 
 /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
 /// standbys has carried on meanwhile. `streams` is `None` if unknown.
@@ -220,4 +224,13 @@ pub(crate) fn can_fetch_missing_wal(
     let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
     let on_record = cx.records().on_record_for(durable, older.into_iter()).map_err(Failure::of)?;
     Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
+}
+
+/// Notes a loss of quorum: the others may continue without this node, and on its return the cluster is not asked
+/// whether it was a member all along.
+pub(crate) fn note_loss_of_quorum(cx: &Context) {
+    if !members::has_quorum(cx.deadline().at_most(QUORUM)).unwrap_or(true) {
+        cx.notes
+            .change(|notes| notes.presence.cut_off_ms = notes.presence.cut_off_ms.or_else(|| Some(ms_since_boot())));
+    }
 }

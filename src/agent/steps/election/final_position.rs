@@ -19,7 +19,7 @@ use crate::policy::election::stopped::{Data, data, last_on_disk, lower_bound};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::records::STEP;
 use crate::sys::{Running, concurrently};
-use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, Stored, SystemId, Timeline, Vote};
+use crate::types::{Ballot, Failure, NodeName, Position, Role, Score, Stored, SystemId, Timeline, Vote};
 
 /// A final position, and the running command that publishes it.
 pub(super) type Publishing = (Position, Running);
@@ -67,7 +67,7 @@ pub(crate) fn record(cx: &Context, ended: Ended, restarts: bool) {
     let excluding = if restarts { None } else { begin_lowering_score(cx, &own) };
     let system = control.map(|control| control.system);
     match left {
-        Some((at, true)) => record_permanently(cx, &own, at, system, cx.notes.load().sync.confirmed),
+        Some((at, true)) => record_permanently(cx, &own, at, system, cx.notes.load().sync.confirmed()),
         Some((at, false)) => finish_publishing(cx, begin_publishing(cx, at, system)),
         None => withdraw_vote(cx, &own),
     }
@@ -143,8 +143,7 @@ fn control_of_stopped(cx: &Context, ended: Ended, waits: bool) -> Option<Control
 
 /// The position that this node had flushed as a primary, as of its last monitor.
 pub(crate) fn seen_as_primary(cx: &Context) -> Option<Position> {
-    let (timeline, end) = cx.notes.load().wal.flushed?;
-    Some(last_before(Position { timeline: Timeline(timeline), end: Lsn(end) }))
+    cx.notes.load().wal.flushed().map(last_before)
 }
 
 fn time_for_wal(cx: &Context) -> Duration {

@@ -48,7 +48,7 @@ pub(crate) fn adopt_or_limit(cx: &Context, vote: Vote, durable: &Durable) -> Vot
 /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
 /// no manual intervention or restore.
 pub(crate) fn known_cluster_timeline(cx: &Context) -> Option<Timeline> {
-    let followed = cx.notes.load().standby.followed_timeline.map(Timeline);
+    let followed = cx.notes.load().stream.followed_timeline();
     let is_untouched = promise::timeline_by_hand(cx.instance()).is_none() && promise::wrote_on(cx.instance()).is_none();
     followed.max(promise::own_timeline(cx.instance())).filter(|_| is_untouched && !is_noted(cx.instance()))
 }
@@ -175,7 +175,7 @@ pub(crate) fn reserve_unrecorded(
 /// timeline.
 pub(crate) fn promise_what_is_followed(cx: &Context, timeline: Option<Timeline>) {
     let Some(timeline) = timeline.filter(|timeline| timeline.0 > 1) else { return };
-    if cx.notes.load().standby.followed_timeline == Some(timeline.0) {
+    if cx.notes.load().stream.followed_timeline == Some(timeline.0) {
         return;
     }
     let deadline = cx.deadline().at_most(QUESTIONS);
@@ -197,7 +197,7 @@ pub(crate) fn promise_what_is_followed(cx: &Context, timeline: Option<Timeline>)
     if promise::promised_timeline(cx.instance()) < Some(timeline) {
         promise(cx, timeline, QUESTIONS);
     }
-    cx.notes.change(|notes| notes.standby.followed_timeline = Some(timeline.0));
+    cx.notes.change(|notes| notes.stream.followed_timeline = Some(timeline.0));
 }
 
 fn is_promised<E: std::fmt::Display>(timeline: Timeline, written: &Result<(), E>) -> bool {
@@ -223,7 +223,7 @@ impl Evidence for Inquiry<'_> {
     fn knows_the_record(&self) -> bool {
         let last = self.record.history.last().timeline;
         last.0 == 1
-            || self.cx.notes.load().standby.followed_timeline == Some(last.0)
+            || self.cx.notes.load().stream.followed_timeline == Some(last.0)
             || self.cx.node.name().is_ok_and(|own| own == self.record.primary)
     }
 

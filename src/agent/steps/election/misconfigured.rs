@@ -18,7 +18,7 @@ use crate::types::{NodeName, Reach, Vote};
 /// or before a failover with synchronous commits.
 pub(super) fn ignores_reloads(cx: &Context) -> bool {
     let may_matter = Wish::is_on(&cx.request.parameters) && !cx.request.notification.is_switchover();
-    (may_matter || cx.notes.load().next_start.has_mistake)
+    (may_matter || cx.notes.load().next_start.has_mistake())
         && settings::blocks_reloads(cx.instance(), cx.deadline().at_most(ONE_LOOK))
 }
 
@@ -49,7 +49,7 @@ pub(super) fn obstacle_by_votes(cx: &Context, own: &NodeName, among: &[NodeName]
 /// Marks the vote of a standby with an [`obstacle`] as unfit, so that others fetch its WAL instead of yielding to it.
 pub(super) fn mark(cx: &Context, own: &NodeName, among: &[NodeName], vote: Vote) -> Vote {
     match vote {
-        Vote::At(reach) if reach.unfit.is_none() && cx.notes.load().next_start.has_mistake && ignores_reloads(cx) => {
+        Vote::At(reach) if reach.unfit.is_none() && cx.notes.load().next_start.has_mistake() && ignores_reloads(cx) => {
             Vote::At(Reach { unfit: obstacle(cx, own, among), ..reach })
         }
         vote => vote,

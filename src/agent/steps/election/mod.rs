@@ -7,6 +7,7 @@ pub(crate) mod exclusion;
 pub(crate) mod final_position;
 pub(crate) mod lineage;
 mod misconfigured;
+pub(crate) mod notes;
 pub(crate) mod poll;
 pub(crate) mod reservation;
 pub(crate) mod unmonitored;

@@ -35,7 +35,9 @@ pub(crate) fn note_monitored(cx: &Context) {
 /// While no monitor ran, somebody may have let a primary's commits go on alone.
 fn note_watched(cx: &Context, watched: Option<i64>) {
     cx.notes.change(|notes| {
-        notes.sync.confirmed.take_if(|_| went_unmonitored(notes.presence.monitored_ms, now()));
+        if went_unmonitored(notes.presence.monitored_ms, now()) {
+            notes.sync.forget_confirmed();
+        }
         notes.presence.monitored_ms = watched;
     });
 }

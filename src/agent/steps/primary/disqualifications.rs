@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::notes::KnownNodes;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{Notes, Roster};
+use crate::agent::notes::Notes;
 use crate::agent::steps::sync::restoration;
 use crate::cluster::{finish, members, record, safety_records};
 use crate::instance::Session;
@@ -36,9 +37,9 @@ pub(crate) struct Look<'a> {
 
 /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
 pub(crate) fn plan_changes(cx: &Context, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
-    let roster = notes.scoring.roster.clone().unwrap_or_default();
-    let mut disqualified: BTreeSet<NodeName> = parsed(&roster.disqualified);
-    let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).collect();
+    let known = notes.scoring.members.clone().unwrap_or_default();
+    let mut disqualified: BTreeSet<NodeName> = parsed(&known.disqualified);
+    let nodes: BTreeSet<_> = parsed(&known.nodes).into_iter().chain(look.scores.keys().cloned()).collect();
     let Look { own, connected, maxlag, away_for, .. } = *look;
     let end = look.at.map_or(Lsn(0), |at| at.end);
     let may_return = connected.iter().any(|standby| disqualified.contains(&standby.name));
@@ -61,32 +62,34 @@ pub(crate) fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes
     let now = ms_since_boot();
     let since = |node: &NodeName| notes.absences.missing.get(node.as_str()).copied().unwrap_or(now);
     notes.absences.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).collect();
-    let Some(roster) = notes.scoring.roster.as_mut() else { return };
-    let mut disqualified = parsed(&roster.disqualified);
+    let Some(known) = notes.scoring.members.as_mut() else { return };
+    let mut disqualified = parsed(&known.disqualified);
     for (node, is_disqualified) in write_changes(cx, look, plan.disqualify, &plan.reinstate, deadline) {
         if is_disqualified {
             // Makes the next monitor read the record and find the disqualification unconfirmed.
-            roster.expire();
+            known.expire();
             disqualified.insert(node)
         } else {
             disqualified.remove(&node)
         };
     }
-    roster.disqualified = names(&disqualified);
+    known.disqualified = names(&disqualified);
 }
 
-/// Reads the nodes and their disqualifications again unless the notes are fresh, since an administrator may
-/// reinstate a node. The same query detects manual changes to the record, such as a restored old configuration,
-/// which [`super::publication::publish_timeline`] then undoes. Returns what was
+/// Reads the records again unless the notes are fresh, since an administrator may reinstate a node. Returns what was
 /// read, if anything.
-pub(crate) fn refresh_roster(
+///
+/// It may write the CIB: it restores the record of synchronous commits, removes an obsolete announcement, and confirms
+/// disqualifications. If the record of the last primary is out of date, as in a restored old configuration,
+/// [`super::publication::publish_timeline`] then rewrites it.
+pub(crate) fn reread_and_repair_records(
     cx: &Context,
     own: &NodeName,
     timeline: Option<Timeline>,
     notes: &mut Notes,
     deadline: Deadline,
 ) -> Option<Durable> {
-    if notes.scoring.roster.as_ref().is_some_and(Roster::is_fresh) {
+    if notes.scoring.members.as_ref().is_some_and(KnownNodes::is_fresh) {
         return None;
     }
     let durable = restoration::read_and_restore(cx, Role::Primary, deadline);
@@ -100,8 +103,8 @@ pub(crate) fn refresh_roster(
     confirm_disqualifications(cx, &durable, deadline);
     let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
     let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
-    notes.scoring.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
-    notes.sync.refresh(&durable);
+    notes.scoring.members = Some(KnownNodes { read_ms: ms_since_boot(), nodes, disqualified });
+    notes.sync.note_records(&durable);
     Some(durable)
 }
 
@@ -140,7 +143,7 @@ fn is_out_of_date(cx: &Context, durable: &Durable, own: &NodeName, timeline: Tim
 
 /// The disqualified nodes that are streaming now, and will have all WAL after a clean shutdown.
 pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec<String> {
-    let disqualified = cx.notes.load().scoring.roster.unwrap_or_default().disqualified;
+    let disqualified = cx.notes.load().scoring.members.unwrap_or_default().disqualified;
     if disqualified.is_empty() || !standbys::shutdown_awaits_receivers(session, cx.deadline().at_most(WRITE)) {
         return Vec::new();
     }
@@ -173,7 +176,7 @@ fn write_changes(
     deadline: Deadline,
 ) -> Vec<(NodeName, bool)> {
     // Under `sync`, a node that has as much may lack no acknowledged commit.
-    let from = || look.at.map(|at| cx.notes.load().sync.confirmed.unwrap_or(at));
+    let from = || look.at.map(|at| cx.notes.load().sync.confirmed().unwrap_or(at));
     let lacks = disqualify
         .into_iter()
         .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from(), Moment::from(now()).compact(), &why))));

@@ -39,7 +39,7 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
         return None;
     }
     let stop_planned = cx.request.notification.stop.contains(&own);
-    cx.notes.change(|notes| notes.transition.stop_planned = Some(stop_planned));
+    cx.notes.change(|notes| notes.transition.note_stop_planned(stop_planned));
     let in_service = has_been_in_service(cx);
     let serving = await_serving(cx);
     // A server that refuses the agent's login still serves clients.

@@ -2,6 +2,7 @@
 
 pub(crate) mod disqualifications;
 pub(crate) mod handover;
+pub(crate) mod notes;
 pub(crate) mod origin;
 pub(crate) mod promotion;
 pub(crate) mod promotion_history;

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use super::notes::PromotionNote;
 use crate::agent::context::{Context, out_of_time};
-use crate::agent::notes::PromotionNote;
+use crate::agent::notes::Event;
 use crate::agent::steps::election::confirmation::{self, Confirmation, Elected};
 use crate::agent::steps::election::poll;
 use crate::agent::steps::election::reservation::{self, Reserved};
@@ -183,8 +184,7 @@ fn promote_server(
         reservation::announce_what_is_not_noted(cx, reserved);
     }
     cx.notes.change(|notes| {
-        notes.origin.promotion = None;
-        notes.server.relaunch = None;
+        notes.forget_on(Event::Promoted);
         notes.history.promoted_at_ms = now_ms();
     });
     log::info!("promoted, the server accepts writes");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::promotion_history;
 use crate::agent::context::Context;
-use crate::agent::notes::{Notes, time_since};
+use crate::agent::notes::{Event, Notes, time_since};
 use crate::agent::steps::checks;
 use crate::cluster::{finish, record, reports, wal_retention};
 use crate::instance::files::control;
@@ -93,15 +93,7 @@ pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
             log::warn!("cannot withdraw what this node has published as a primary: {error}");
         }
     }
-    cx.notes.change(|notes| {
-        (notes.published.timeline, notes.history.promoted_at_ms, notes.history.handover_to) = (None, None, None);
-        notes.history.awaits_address_ms = None;
-        (notes.scoring.scores, notes.report.deep_interval_ms) = (None, None);
-        // A node's absence from this primary says nothing about the next one.
-        notes.absences.missing.clear();
-        notes.scoring.flush_progress.clear();
-        notes.scoring.roster = None;
-    });
+    cx.notes.forget_on(Event::SteppedDown);
 }
 
 /// Publishes how far back this primary's WAL goes, which a cluster node that is not connected may need to know.

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::disqualifications::{self, Look, away_for};
+use super::notes::ScoreMemory;
 use super::publication;
 use crate::agent::context::Context;
-use crate::agent::notes::{Notes, ScoreMemory};
+use crate::agent::notes::{Event, Notes};
 use crate::agent::steps::reachability;
 use crate::agent::steps::server::takeover;
 use crate::agent::steps::slots::copies;
@@ -69,14 +70,14 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
     let mut notes = before.clone();
     notes.scoring.unflushed = unflushed(cx, &sending, before.scoring.unflushed);
     notes.election.forget();
-    let read = disqualifications::refresh_roster(cx, &own, Some(sending.timeline), &mut notes, deadline);
+    let read = disqualifications::reread_and_repair_records(cx, &own, Some(sending.timeline), &mut notes, deadline);
     let Judgement { scores, connected, healthy, maxlag, away_for, disqualifications, plan } =
         look_at(cx, &own, &sending, &mut notes, deadline)?;
     notes.scoring.scores = notes.scoring.scores.filter(|_| plan.changes.is_empty());
     notes.wal.close = names_of_close(&healthy, sending.end, CLOSE);
     notes.wal.flushed = Some((sending.timeline.0, sending.end.0));
     notes.origin.promotion = None;
-    notes.logged.positions_hidden = warn_if_hidden(&connected, before.logged.positions_hidden);
+    notes.scoring.positions_hidden = warn_if_hidden(&connected, before.scoring.positions_hidden);
     // Record first, then the score: a disqualified node must not look like one that was merely absent.
     let at = Some(position_of(&sending));
     let look = Look { own: &own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
@@ -144,10 +145,9 @@ fn look_at(
     }
     let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
     if scores.contains_key(own) {
-        // A node's attributes vanish together, which saves asking for its state.
-        notes.report.state_checked_ms = ms_since_boot();
+        notes.report.note_attributes_found();
     } else {
-        notes.publish_all_again();
+        notes.forget_on(Event::AttributesLost);
     }
     notes.scoring.scores = Some(memory_of(&scores, senders));
     judge_by(cx, scores, own, sending, notes, deadline)
@@ -206,7 +206,7 @@ fn restore_lost_score(cx: &Context, own: &NodeName, deadline: Deadline) -> Resul
     if scores_of_new_daemon(cx, deadline)?.contains_key(own) {
         return Ok(false);
     }
-    cx.notes.change(Notes::publish_all_again);
+    cx.notes.forget_on(Event::AttributesLost);
     scores::write(cx.cluster(), &[(own.clone(), Some(Score::PRIMARY))], deadline)?;
     let restored = scores::let_pacemaker_notice(cx.cluster(), &[(own.clone(), Score::PRIMARY)], cx.deadline());
     let outcome = match restored {
@@ -245,23 +245,23 @@ fn cluster_nodes_among(
     deadline: Deadline,
 ) -> Result<Vec<Connected>, Failure> {
     let is_known = |name: &str, known: &BTreeSet<NodeName>| NodeName::of_application(name, known).is_some();
-    notes.logged.ignored_receivers.retain(|name| receivers.iter().any(|receiver| receiver.name == *name));
+    notes.scoring.ignored_receivers.retain(|name| receivers.iter().any(|receiver| receiver.name == *name));
     let is_new = |receiver: &&Receiver| {
-        !is_known(&receiver.name, &known) && !notes.logged.ignored_receivers.contains(&receiver.name)
+        !is_known(&receiver.name, &known) && !notes.scoring.ignored_receivers.contains(&receiver.name)
     };
     if receivers.iter().any(|receiver| is_new(&receiver)) {
         let nodes = members::nodes(deadline).map_err(Failure::of)?;
         known.extend(nodes);
-        // Only the roster has the remote nodes.
-        known.extend(notes.scoring.roster.iter().flat_map(|roster| &roster.nodes).filter_map(|name| name.parse().ok()));
+        // Only the CIB has the remote nodes.
+        known.extend(notes.scoring.members.iter().flat_map(|it| &it.nodes).filter_map(|name| name.parse().ok()));
     }
     for receiver in receivers {
-        if !is_known(&receiver.name, &known) && !notes.logged.ignored_receivers.contains(&receiver.name) {
+        if !is_known(&receiver.name, &known) && !notes.scoring.ignored_receivers.contains(&receiver.name) {
             match receiver.name.as_str() {
                 NodeName::OTHER_SITE => log::info!("the other site has connected"),
                 name => log::info!("ignoring the WAL receiver '{name}': its application_name is not a node name"),
             }
-            notes.logged.ignored_receivers.push(receiver.name.clone());
+            notes.scoring.ignored_receivers.push(receiver.name.clone());
         }
     }
     let connected =
@@ -271,7 +271,7 @@ fn cluster_nodes_among(
 
 /// Notes and returns the nodes that should stream from this primary.
 fn note_followers(scored: &[&NodeName], connected: &[Connected], notes: &mut Notes) -> BTreeSet<NodeName> {
-    let members = notes.scoring.roster.as_ref().map(|roster| roster.nodes.as_slice());
+    let members = notes.scoring.members.as_ref().map(|known| known.nodes.as_slice());
     let expected = expected(scored, connected, &notes.scoring.followers, members);
     notes.scoring.followers = expected.iter().map(ToString::to_string).collect();
     expected

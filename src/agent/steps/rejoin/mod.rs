@@ -3,6 +3,7 @@
 pub(crate) mod entry;
 pub(crate) mod marker;
 pub(crate) mod monitor;
+pub(crate) mod notes;
 pub(crate) mod plan;
 pub(crate) mod repair;
 pub(crate) mod requested;

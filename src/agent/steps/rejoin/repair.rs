@@ -1,9 +1,10 @@
 //! A running standby that cannot follow: it catches up from its archive, or is rewound or cloned, or the reason is
 //! reported.
 
+use super::notes::ArchiveNote;
 use super::{plan, worker};
 use crate::agent::context::Context;
-use crate::agent::notes::{ArchiveNote, now, time_since};
+use crate::agent::notes::{now, time_since};
 use crate::agent::steps::server::{overrides, stopping};
 use crate::cluster::state;
 use crate::instance::Session;

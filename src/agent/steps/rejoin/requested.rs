@@ -149,7 +149,7 @@ fn take_over(cx: &Context, old: Plan, primary: &Record, standby: Option<String>)
 fn set_to_work(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     marker::write(cx, plan)?;
     // A demoted server that has yet to be started is now the worker's.
-    cx.notes.change(|notes| notes.transition.deferred_start = None);
+    cx.notes.change(|notes| notes.transition.cancel_deferred_start());
     if processes::is_running(cx.instance()) {
         stopping::stop_for_restart(cx)?;
     }

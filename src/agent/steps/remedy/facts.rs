@@ -84,11 +84,11 @@ pub(super) fn of_open_server<'a>(
     let deadline = cx.deadline().at_most(INQUIRY);
     let Some(primary) = cx.primaries().published(deadline).or_warn(None) else { return Ok(found) };
     found.set_primary(&primary.primary, primary.history.last().timeline);
-    let notes = cx.notes.load().standby;
+    let notes = cx.notes.load();
     found.replayed = following.replayed;
-    found.facts.monitors_without_stream = notes.looks_without_stream;
+    found.facts.monitors_without_stream = notes.stream.monitors_without();
     found.facts.stall = stall;
-    found.facts.was_restarted_here = notes.restarted_at == following.replayed;
+    found.facts.was_restarted_here = notes.replay.restarted_at == following.replayed;
     // That may be a tablespace's disk, or a read that hangs while writes work.
     found.facts.waits_for_disk = stall.is_some() && progress::follower_waits_for_disk(cx.instance());
     if is_cut_off {

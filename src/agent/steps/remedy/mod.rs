@@ -2,6 +2,8 @@
 //! only place where the agent restarts a standby of its own accord.
 
 mod facts;
+pub(crate) mod health;
+pub(crate) mod notes;
 mod restart;
 
 use self::facts::{Found, INQUIRY};

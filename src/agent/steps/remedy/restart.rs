@@ -52,7 +52,7 @@ pub(super) fn run(
     }
     log_cause(cx, cause, &found);
     if cause == Cause::Stalled {
-        cx.notes.change(|notes| (notes.standby.restarted_at, notes.standby.replay_progress) = (found.replayed, None));
+        cx.notes.change(|notes| (notes.replay.restarted_at, notes.replay.progress) = (found.replayed, None));
     }
     let mut launching = match cause {
         Cause::MissingCheckpoint { own: target } | Cause::AbandonedTarget { wanted: target, .. } => {

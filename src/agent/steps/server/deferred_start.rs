@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
+use super::notes::DeferredStart;
 use super::relaunch::{self, Launching};
 use super::startup;
 use super::takeover::{self, Check};
 use crate::agent::context::Context;
-use crate::agent::notes::DeferredStart;
 use crate::agent::steps::election::unmonitored;
 use crate::agent::steps::follow;
 use crate::cluster::{self, cib::Cib};
@@ -15,7 +15,7 @@ use crate::instance::process::processes;
 use crate::instance::{address, reconnection};
 use crate::policy::lifecycle::deferred_start::{BRIEFLY, Departure, Need, Stop, Successor, departure, need};
 use crate::sys::{Deadline, Pace, ms_since_boot};
-use crate::types::{Failure, Timeline};
+use crate::types::Failure;
 
 /// How often Pacemaker is asked about the addresses' stops.
 const BETWEEN_QUERIES: Duration = Duration::from_secs(1);
@@ -77,7 +77,7 @@ pub(crate) fn before_election(cx: &Context) {
     if !planned.present_at_promotion().contains(&own) {
         return;
     }
-    let verdict = need(&own, candidate, &deferred.has_all_wal, notes.election.picked.is_some());
+    let verdict = need(&own, candidate, &deferred.has_all_wal, notes.election.picked().is_some());
     log::debug!("verdict on the deferred start: {verdict:?}, from {deferred:?}, candidate {candidate}");
     match verdict {
         Need::Nothing => return,
@@ -138,8 +138,8 @@ pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
     // The other standbys have done this when they were notified of the promotion.
     if follow::follows_promoted(cx) {
         follow::after_start(cx);
-    } else if let Some(timeline) = cx.notes.load().election.reserved_timeline {
-        let begun = reconnection::begin(cx.instance(), &cx.request.resource, Timeline(timeline));
+    } else if let Some(timeline) = cx.notes.load().election.reserved_timeline() {
+        let begun = reconnection::begin(cx.instance(), &cx.request.resource, timeline);
         begun.unwrap_or_else(|error| log::warn!("{error}; this standby may take seconds to connect"));
     }
     Ok(Progress::Started)

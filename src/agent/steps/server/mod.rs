@@ -1,6 +1,8 @@
 //! Starting and stopping the local server.
 
 pub(crate) mod deferred_start;
+pub(crate) mod liveness;
+pub(crate) mod notes;
 pub(crate) mod overrides;
 pub(crate) mod primary_history;
 pub(crate) mod recovery;

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use super::notes::RecoveryNote;
 use crate::agent::context::Context;
-use crate::agent::notes::RecoveryNote;
+use crate::agent::notes::Event;
 use crate::instance::process::progress;
 use crate::instance::server::replay;
 use crate::instance::{Session, Watch};
@@ -44,7 +45,10 @@ pub(crate) fn recovered(cx: &Context) {
     if cx.notes.load().server.recovery.is_none() {
         return;
     }
-    cx.notes.change(|notes| (notes.server.recovery, notes.wal.flushed) = (None, None));
+    cx.notes.change(|notes| {
+        notes.server.recovery = None;
+        notes.forget_on(Event::Recovered);
+    });
     log::info!("recovery is complete; the server accepts connections");
 }
 

@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
+use super::notes::RelaunchNote;
 use super::{overrides, stopping};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::RelaunchNote;
 use crate::instance::files::control;
 use crate::instance::process::{processes, progress, shutdown};
 use crate::instance::wal::{history_files, timelines};

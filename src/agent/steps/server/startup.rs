@@ -7,6 +7,7 @@ use super::relaunch::{self, Launching};
 use super::takeover::{self, Check};
 use super::{overrides, recovery, stopping};
 use crate::agent::context::{Context, out_of_time};
+use crate::agent::notes::Event;
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::rejoin::entry::Preparation;
 use crate::agent::steps::{archive, checks, rejoin, restored, sync};
@@ -100,7 +101,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
 fn finish_launch(cx: &Context, check: Check, launched: &Launching, session: Option<&Session>) -> Result<(), Failure> {
     launched.server.iter().for_each(|_| configuration::note_started(cx));
     rejoin::marker::forget_rejoin(cx);
-    cx.notes.change(|notes| notes.wal.flushed = None);
+    cx.notes.forget_on(Event::Recovered);
     let as_configured = launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
     let unchecked = check == Check::Configuration && as_configured;
     if unchecked { checks::stop_if_misconfigured(cx, session) } else { Ok(()) }
@@ -181,7 +182,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
         sync::candidate::prepare_launch(cx);
     }
     // The new server shows what the files have, from which a rewind or a clone has removed `primary_slot_name`.
-    cx.notes.change(|notes| (notes.slots.written_name, notes.slots.name_asked_ms) = (None, None));
+    cx.notes.change(|notes| notes.slots.forget_slot_name());
     let log = cx.instance().log_file().display();
     log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
     let server = launch::spawn(cx.instance(), &launched.options());

@@ -14,7 +14,7 @@ use crate::types::{Failure, NodeName};
 
 /// Whether the notes say that an administrator promoted this server.
 pub(crate) fn was_promoted_by_hand(cx: &Context) -> bool {
-    cx.notes.load().origin.by_hand
+    cx.notes.load().origin.is_by_hand()
 }
 
 /// Stops the server in half of the remaining time: the action has more to do afterwards.
@@ -30,7 +30,7 @@ pub(crate) fn outside_senders(cx: &Context, session: &Session) -> Senders {
     let mut receivers = standbys::sending(session, deadline).map(|sending| sending.receivers).unwrap_or_default();
     let is_among = |name: &str, nodes: &[NodeName]| nodes.iter().any(|node| node.application_name() == name);
     // The cluster is asked only about names that the notes lack: clients wait meanwhile.
-    let known: Vec<_> = cx.notes.load().scoring.followers.iter().filter_map(|name| name.parse().ok()).collect();
+    let known = cx.notes.load().scoring.followers();
     receivers.retain(|receiver| !is_among(&receiver.name, &known));
     if !receivers.is_empty() {
         let nodes = safety_records::read(cx.cluster(), deadline).map(|it| [it.nodes, it.remote].concat());

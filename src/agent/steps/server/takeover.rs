@@ -78,8 +78,8 @@ pub(crate) fn find_successor(cx: &Context, close: Option<&[String]>) -> Option<N
     if !cx.request.in_cluster() {
         return None;
     }
-    let noted = cx.notes.load().wal.close;
-    let close = close.unwrap_or(&noted);
+    let noted = cx.notes.load().wal;
+    let close = close.unwrap_or(noted.close_standbys());
     let own = cx.node.name().ok()?;
     let scores = scores::read(cx.cluster(), cx.deadline().at_most(QUESTION)).ok()?;
     let successor = successor(&own, close, &scores);

@@ -2,5 +2,6 @@
 
 pub(crate) mod adoption;
 pub(crate) mod guard;
+pub(crate) mod notes;
 pub(crate) mod upkeep;
 pub(crate) mod upstream;

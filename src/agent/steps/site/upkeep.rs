@@ -65,7 +65,7 @@ pub(crate) fn stand_aside_while_rejoining(cx: &Context) {
 
 /// An election that the loss of the ticket has ended must leave no vote, since WAL arrives again.
 fn forget_election(cx: &Context, own: &NodeName) {
-    if cx.notes.load().election.undecided_since_ms.is_some() {
+    if cx.notes.load().election.is_undecided() {
         final_position::withdraw_vote(cx, own);
         cx.notes.change(|notes| notes.election.forget());
     }
@@ -96,7 +96,7 @@ fn report_and_reinstate(cx: &Context, site: &StandbySite, own: &NodeName, ours: 
 fn is_overtaken(cx: &Context, site: &StandbySite, own: &NodeName, ours: Position) -> bool {
     let heard = || cluster::site::read_heard(cx.cluster(), cx.deadline().at_most(ONE_LOOK)).unwrap_or_default();
     site.followed().is_some()
-        && stream::is_lost(cx.notes.load().standby.looks_without_stream)
+        && stream::is_lost(cx.notes.load().stream.monitors_without())
         && heard().iter().any(|(node, it)| node != own && it.ours > ours && it.ours.timeline == it.theirs.timeline)
 }
 

@@ -29,7 +29,7 @@ pub(super) fn follow(cx: &Context, session: &Session, site: &StandbySite) {
     });
     follow::note_problem(cx, result);
     // If the notification of a promotion is missed, a stream from a standby must not pass for one from the primary.
-    cx.notes.change(|notes| (notes.follow.follows_candidate, notes.follow.asked_ms) = (true, None));
+    cx.notes.change(|notes| notes.follow.doubt_upstream());
 }
 
 /// Ends a stream from the other site, if this node has one.
@@ -94,6 +94,6 @@ fn set_slot(cx: &Context, session: &Session, from: &Conninfo, to: &Conninfo, lim
         (true, false) => String::new(),
         (false, false) => return Ok(()),
     };
-    cx.notes.change(|notes| (notes.slots.written_name, notes.slots.name_asked_ms) = (None, None));
+    cx.notes.change(|notes| notes.slots.forget_slot_name());
     slots::ensure_primary_slot(session, &name, limit).map_err(|e| format!("primary_slot_name cannot be set: {e}"))
 }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use super::notes::SlotNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::{SlotNotes, time_since};
+use crate::agent::notes::time_since;
 use crate::cluster::scores;
 use crate::instance::Session;
 use crate::instance::server::failover_slots;

@@ -1,7 +1,7 @@
 //! Upkeep of `wal_keep_size` where no slots are used; see [`crate::policy::slots::keep_size`].
 
+use super::notes::KeepSizeNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::KeepSizeNotes;
 use crate::instance::Session;
 use crate::instance::files::keep_size::{self, NAME};
 use crate::instance::files::volume;
@@ -35,15 +35,17 @@ pub(crate) fn maintain(cx: &Context, session: &Session) -> Option<Session> {
     adjusted.ok().flatten()
 }
 
+/// A primary goes by what the update of the scores has just seen of its standbys, and a standby by the archive.
 fn track_need(cx: &Context, limits: Limits, notes: &mut KeepSizeNotes, streams: impl FnOnce() -> bool) -> Need {
     let seen = cx.notes.load();
-    let Some((_, end)) = seen.wal.flushed else {
+    let Some(flushed) = seen.wal.flushed() else {
         notes.caught_up_at.clear();
-        return need_of_standby(limits, notes.size, seen.archiving.retained, streams);
+        return need_of_standby(limits, notes.size, seen.archiving.retained_bytes(), streams);
     };
     let own = cx.node.name().map(|own| own.to_string()).unwrap_or_default();
-    let others: Vec<_> = seen.scoring.followers.into_iter().filter(|node| *node != own).collect();
-    let need = need(&mut notes.caught_up_at, &others, &seen.wal.close, end);
+    let others: Vec<_> = seen.scoring.followers().iter().map(ToString::to_string).filter(|node| *node != own).collect();
+    let end = flushed.end.0;
+    let need = need(&mut notes.caught_up_at, &others, seen.wal.close_standbys(), end);
     log::debug!("verdict on wal_keep_size: {need:?}, from {:?} of {others:?} at {end:?}", notes.caught_up_at);
     need
 }

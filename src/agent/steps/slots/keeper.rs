@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::agent::notes::{SlotNotes, now, time_since};
+use super::notes::SlotNotes;
+use crate::agent::notes::{now, time_since};
 use crate::cluster::{Cluster, ClusterError, members, safety_records, scores, wal_retention};
 use crate::instance::files::volume;
 use crate::instance::server::standbys;

@@ -7,6 +7,7 @@ pub(crate) mod copies;
 mod failover;
 pub(crate) mod keep_size;
 mod keeper;
+pub(crate) mod notes;
 mod orders;
 pub(crate) mod senders;
 mod upkeep;

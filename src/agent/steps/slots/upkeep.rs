@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::keeper::{self, Connection, Keeper, Surroundings, warn_once};
+use super::notes::SlotNotes;
 use super::{failover, orders, senders};
 use crate::agent::context::Context;
-use crate::agent::notes::{SlotNotes, time_since};
+use crate::agent::notes::time_since;
 use crate::cluster::wal_retention;
 use crate::instance::server::slots;
 use crate::instance::{Session, SqlError};
@@ -63,7 +64,7 @@ fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut Slo
         notes: std::mem::take(notes),
         has_other_site: cx.has_other_site(),
         standby_site: cx.standby_site(),
-        unarchived: cx.notes.load().archiving.retained_from,
+        unarchived: cx.notes.load().archiving.retained_from(),
     };
     let for_subscribers = cx.request.parameters.failover_slots().unwrap_or(keeper.facts.names_are_kept);
     let result = serve_subscribers(&mut keeper, role, used && for_subscribers && cx.standby_site().is_none())

@@ -41,7 +41,7 @@ pub(crate) fn attach_to_candidate(cx: &Context) {
 
 /// For a monitor during an election: does that again. It may have failed, or the candidate have voted too late.
 pub(crate) fn attach_late(cx: &Context, session: &Session) {
-    let candidate = cx.notes.load().election.picked.and_then(|name| name.parse().ok());
+    let candidate = cx.notes.load().election.picked();
     candidate.iter().for_each(|candidate| attach(cx, Some(session), candidate, Duration::ZERO));
 }
 

@@ -111,13 +111,13 @@ pub(super) fn restore(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
 /// nothing else in it, so the proof holds until the setting is emptied or the server restarts.
 pub(super) fn require_waiting_commits(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
     let server = progress::postmaster_identity(cx.instance());
-    if server.is_some() && cx.notes.load().checkpointer.commits_wait_on == server {
+    if server.is_some() && cx.notes.load().sync.commits_wait_on == server {
         return Ok(());
     }
     if !sync::await_checkpointer(cx.instance(), deadline).map_err(problem)? {
         return Err(UNREAD.to_owned());
     }
-    cx.notes.change(|notes| notes.checkpointer.commits_wait_on = server);
+    cx.notes.change(|notes| notes.sync.commits_wait_on = server);
     Ok(())
 }
 
@@ -153,7 +153,7 @@ pub(super) fn end_dead_senders(cx: &Context, mut look: Look, nodes: &[NodeName],
 
 /// Drops that proof, for a setting that may be or have been empty.
 pub(super) fn forget_checkpointer(cx: &Context) {
-    cx.notes.change(|notes| notes.checkpointer.commits_wait_on = None);
+    cx.notes.change(|notes| notes.sync.commits_wait_on = None);
 }
 
 /// The nodes that hold every commit acknowledged so far, with the proof that no other setting than this one

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use super::notes::SyncNotes;
 use super::orders::{self, with_cure};
 use super::zones;
 use crate::agent::context::Context;
@@ -29,7 +30,7 @@ use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
-use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SystemId, Timeline};
+use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SystemId};
 
 /// The part of an action's time that the steps may take; while commits wait, each of them.
 const TIME: Duration = Duration::from_secs(4);
@@ -142,7 +143,8 @@ pub(crate) fn after_promotion(cx: &Context) {
 pub(crate) fn prepare_handover(cx: &Context) {
     let planned = &cx.request.notification;
     let is_demoted = || cx.node.name().is_ok_and(|own| planned.demote.contains(&own));
-    if !cx.notes.load().sync.has_record || planned.promote.is_empty() || planned.stop.is_empty() || !is_demoted() {
+    if !cx.notes.load().sync.memory.has_record || planned.promote.is_empty() || planned.stop.is_empty() || !is_demoted()
+    {
         return;
     }
     let voters: Nodes = planned.present_at_promotion().into_iter().collect();
@@ -151,7 +153,7 @@ pub(crate) fn prepare_handover(cx: &Context) {
         // Only the record has the remote ones.
         let all = known.nodes.iter().chain(known.recorded.claim().into_iter().flat_map(|claim| &claim.nodes));
         let leaving = Vec::from_iter(all.filter(|node| !voters.contains(*node)).cloned().collect::<Nodes>());
-        cx.notes.change(|notes| notes.sync.handover = Some(ms_since_boot()));
+        cx.notes.change(|notes| notes.sync.memory.handover = Some(ms_since_boot()));
         let (mut pace, patience) = (Pace::up_to(TIME / 8), cx.deadline().at_most(cx.deadline().remaining() / 3));
         // No monitor runs meanwhile, so this also drops a successor that holds up commits.
         let is_unfinished = |outcome: Outcome| outcome.may_yet_be_covered(&voters);
@@ -163,8 +165,8 @@ pub(crate) fn prepare_handover(cx: &Context) {
 
 fn maintain_afresh(cx: &Context, occasion: Occasion, leaving: &[NodeName]) -> Option<Outcome> {
     cx.notes.change(|notes| {
-        notes.sync.note_leaving(leaving, ms_since_boot());
-        notes.sync.known = None;
+        notes.sync.memory.note_leaving(leaving, ms_since_boot());
+        notes.sync.memory.known = None;
     });
     maintain(cx, None, occasion).ok()?
 }
@@ -181,7 +183,7 @@ pub(crate) fn warn_of_waiters(cx: &Context, session: &Session) {
 fn is_the_clusters_primary(cx: &Context) -> bool {
     let notes = cx.notes.load();
 
-    !notes.origin.by_hand && (notes.published.timeline.is_some() || cx.runs_promoted_server())
+    !notes.origin.is_by_hand() && (notes.published.timeline().is_some() || cx.runs_promoted_server())
 }
 
 /// Takes the steps that are due, and logs a new complaint. `None` under `sync=off`, and on a standby.
@@ -191,17 +193,17 @@ fn maintain(cx: &Context, session: Option<&Session>, occasion: Occasion) -> Resu
         Ok(Some(wish)) => run_upkeep(cx, wish, session, occasion, deadline),
         Ok(None) => take_back(cx, session, deadline).map(|()| None),
         Err(failure) => {
-            cx.notes.change(|notes| notes.sync.confirmed = None);
+            cx.notes.change(|notes| notes.sync.memory.confirmed = None);
             Err(format!("{failure}; until then nothing about synchronous commits is changed"))
         }
     };
     let outcome = result.as_ref().ok().and_then(Option::as_ref);
     let complaint = outcome.map_or(result.as_ref().err().cloned(), |it| joined(zone_complaint(cx, it), it.complaint()));
     cx.notes.change(|notes| {
-        let is_settling = occasion != Occasion::BeforeStop && outcome.is_some() && notes.sync.is_young();
-        if notes.sync.logged != complaint && !is_settling {
+        let is_settling = occasion != Occasion::BeforeStop && outcome.is_some() && notes.sync.memory.is_young();
+        if notes.sync.memory.logged != complaint && !is_settling {
             complaint.iter().for_each(|complaint| log::warn!("{complaint}"));
-            notes.sync.logged = complaint;
+            notes.sync.memory.logged = complaint;
         }
     });
     result
@@ -220,7 +222,7 @@ fn run_upkeep(
     if look.end.is_none() {
         return Ok(None);
     }
-    let Notes { sync: mut memory, wal, .. } = cx.notes.load();
+    let Notes { sync: SyncNotes { mut memory, .. }, wal, .. } = cx.notes.load();
     memory.zones = zones::refresh_with_time(cx);
     let named = look.setting().map(|setting| setting.names).unwrap_or_default();
     let standbys: Vec<_> = memory.tracks.keys().cloned().chain(named).collect();
@@ -239,9 +241,9 @@ fn run_upkeep(
     }
     let Run { own, mut memory, look, .. } = run;
     let kept = result.as_ref().ok().and_then(|(plan, _)| plan.kept.as_ref());
-    memory.note_confirmed(&look, wal.flushed.map(|(timeline, _)| Timeline(timeline)), kept);
+    memory.note_confirmed(&look, wal.flushed().map(|flushed| flushed.timeline), kept);
     let cancelled = memory.waits.cancelled;
-    cx.notes.change(|notes| notes.sync = memory);
+    cx.notes.change(|notes| notes.sync.memory = memory);
     let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;
     Ok(Some(Outcome {
         own,
@@ -269,7 +271,7 @@ fn look_at_standbys(cx: &Context, session: Option<&Session>, deadline: Deadline)
 fn take_steps(cx: &Context, run: &mut Run) -> Result<(Plan, Option<Problem>), Problem> {
     // A write that has failed may still take effect. So only a run without a step may rely on what it has read.
     run.memory.known = None;
-    cx.notes.change(|notes| notes.sync.known = None);
+    cx.notes.change(|notes| notes.sync.memory.known = None);
     let deadline = run.renew_deadline(cx);
     let (system, membership) =
         concurrently(|| survey::sync::system(&cx.node, deadline), || survey::sync::membership(&cx.node, deadline));
@@ -362,7 +364,7 @@ fn write_barrier(cx: &Context, deadline: Deadline) -> Result<Lsn, Problem> {
 /// Under `sync=off`: removes the record, and only then puts the administrator's setting back. The monitor reads the
 /// record once a minute anyway, and leaves it in the notes.
 fn take_back(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
-    let has_record = cx.notes.load().sync.has_record;
+    let has_record = cx.notes.load().sync.memory.has_record;
     let is_managed = match session {
         Some(session) => sync::is_managed(session, deadline).unwrap_or(false),
         None => has_record && look_at_standbys(cx, None, deadline)?.is_managed,
@@ -371,7 +373,7 @@ fn take_back(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Res
         let unfinished = |problem| format!("sync is off, and cannot be taken back yet: {problem}");
         remove_record_and_setting(cx, is_managed, deadline).map_err(unfinished)?;
     }
-    cx.notes.change(|notes| notes.sync = Memory::default());
+    cx.notes.change(|notes| notes.sync.memory = Memory::default());
     Ok(())
 }
 
@@ -389,13 +391,13 @@ fn remove_record_and_setting(cx: &Context, is_managed: bool, deadline: Deadline)
 
 /// The warning about a parameter or the server's other settings, which is logged when it is new.
 fn check_other_settings(cx: &Context, session: &Session) -> Option<String> {
-    let before = cx.notes.load().sync.warning;
+    let before = cx.notes.load().sync.memory.warning;
     let is_due = before.checked.is_none_or(|checked| has_lasted(checked, BETWEEN_CHECKS, ms_since_boot()));
     let check = || survey::sync::warning(&cx.node, session, &before, cx.deadline().at_most(ONE_LOOK));
     let Some(mut found) = is_due.then(check).and_then(Fallback::known) else { return before.text };
     found.text = Wish::complaint(&cx.request.parameters).or(found.text);
     found.text.iter().filter(|_| found.text != before.text).for_each(|text| log::warn!("{text}"));
-    cx.notes.change(|notes| notes.sync.warning = found.clone());
+    cx.notes.change(|notes| notes.sync.memory.warning = found.clone());
     found.text
 }
 

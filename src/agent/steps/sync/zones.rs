@@ -21,7 +21,7 @@ pub(super) fn refresh(cx: &Context) -> Option<Zones> {
 /// The same, with when they were read.
 pub(super) fn refresh_with_time(cx: &Context) -> Option<(Zones, u64)> {
     let (attribute, now) = (cx.request.parameters.sync_zone.as_str(), ms_since_boot());
-    let noted = match cx.notes.load().sync.zones.filter(|(zones, _)| zones.attribute() == attribute) {
+    let noted = match cx.notes.load().sync.memory.zones.filter(|(zones, _)| zones.attribute() == attribute) {
         _ if attribute.is_empty() => None,
         Some((zones, read)) if !has_lasted(read, TRUSTED, now) => Some((zones, read)),
         before => match zones::read(attribute, cx.deadline().at_most(ONE_LOOK)) {
@@ -32,6 +32,6 @@ pub(super) fn refresh_with_time(cx: &Context) -> Option<(Zones, u64)> {
             }
         },
     };
-    cx.notes.change(|notes| notes.sync.zones.clone_from(&noted));
+    cx.notes.change(|notes| notes.sync.memory.zones.clone_from(&noted));
     noted
 }

@@ -13,11 +13,13 @@
 //! DC that started it: a new DC waits in vain for the monitor's timeout plus 60 s (seen, 2.1.5; `did_lrm_rsc_op_fail`
 //! in `process_lrm_event`). If the old DC's node was lost, a promotion waits too. So the examples have no such monitor.
 
+pub(crate) mod notes;
+
 use std::time::Duration;
 
 use super::election::candidacy;
 use crate::agent::context::Context;
-use crate::agent::notes::Notes;
+use crate::agent::notes::{Event, Notes};
 use crate::cluster::{heartbeats, reports, state};
 use crate::instance::rejoin::inventory;
 use crate::policy::condition::{Condition, DegradedMemory, DegradedStep, Showing, degraded_step, showing};
@@ -42,11 +44,11 @@ pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> O
     let refused = found.map(|(_, why)| why.to_owned());
     let mut is_new = false;
     cx.notes.change(|notes| {
-        if refused.is_none() && notes.logged.login_refused.is_some() {
+        if refused.is_none() && notes.report.login_refused.is_some() {
             log::info!("the server admits the agent again");
         }
-        is_new = refused.is_some() && notes.logged.login_refused != refused;
-        notes.logged.login_refused = refused;
+        is_new = refused.is_some() && notes.report.login_refused != refused;
+        notes.report.login_refused = refused;
     });
     let (role, why) = found?;
     if is_new {
@@ -127,12 +129,12 @@ fn show(cx: &Context, state: &InstanceState, notes: &mut Notes) {
         Showing::Keep => {}
         Showing::Publish => match state::show(cx.cluster(), Some(words), cx.deadline().at_most(CALL)) {
             Ok(()) => {
-                (notes.report.state_shown, notes.logged.report_failed) = (Some(words.to_owned()), false);
+                (notes.report.state_shown, notes.report.has_failed) = (Some(words.to_owned()), false);
                 notes.report.state_checked_ms = ms_since_boot();
             }
-            Err(error) if !notes.logged.report_failed => {
+            Err(error) if !notes.report.has_failed => {
                 log::warn!("cannot show the state '{words}' as a node attribute: {error}");
-                notes.logged.report_failed = true;
+                notes.report.has_failed = true;
             }
             Err(_) => {}
         },
@@ -153,8 +155,8 @@ fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
     let is_lost = shown.is_ok_and(|shown| !shown.contains_key(&own));
     // Everything else this node published vanished with it, including its score.
     if is_lost {
-        (notes.standby.upstream_trusted_until_ms, notes.about.published) = (0, false);
-        let reported = if notes.presence.established {
+        notes.forget_on(Event::StateAttributeLost);
+        let reported = if notes.presence.is_established() {
             heartbeats::publish_started(cx.cluster(), cx.deadline().at_most(CALL))
         } else {
             Ok(())

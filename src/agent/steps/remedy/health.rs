@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::report::CALL;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
+use crate::agent::steps::report::CALL;
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::{Following, Session};
 use crate::policy::standby_health::{Course, Facts, Health, Stall, judge};
@@ -12,12 +12,12 @@ use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 
 /// Judges this standby, and notes its progress for the next monitor.
-pub(super) fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
-    let (before, deadline) = (cx.notes.load().standby.replay_progress, cx.deadline().at_most(CALL));
+pub(crate) fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
+    let (before, deadline) = (cx.notes.load().replay.progress, cx.deadline().at_most(CALL));
     let now = ms_since_boot();
     let (hold, progress) = standby_health::replay(cx.instance(), session, following, before, deadline);
     let idle = progress.map(|progress| progress.idle(now));
-    cx.notes.change(|notes| notes.standby.replay_progress = progress);
+    cx.notes.change(|notes| notes.replay.progress = progress);
     let facts = Facts { course: course(cx, following), hold, idle };
     let health = judge(facts);
     log::debug!("verdict on this standby's health: {health:?}, from {facts:?} and {following:?}");
@@ -27,7 +27,7 @@ pub(super) fn track(cx: &Context, session: &Session, following: &Following) -> (
 
 fn tell_health_checks(cx: &Context, health: Health) {
     // After each promotion a standby is sent the end of the old timeline once.
-    let may_pass = health == Health::Stalled(Stall::Timeline) && cx.notes.load().standby.looks_without_stream == 0;
+    let may_pass = health == Health::Stalled(Stall::Timeline) && cx.notes.load().stream.monitors_without() == 0;
     if !health.is_stalled() || may_pass {
         return marks::withdraw(Mark::Stalled, &cx.request.resource);
     }
@@ -41,7 +41,7 @@ fn tell_health_checks(cx: &Context, health: Health) {
 fn course(cx: &Context, following: &Following) -> Course {
     let Some(at) = standby_health::position(following) else { return Course::Same };
     let may_be_another = cx.primaries().other_site().is_some()
-        || cx.notes.load().election.reserved_timeline > Some(at.timeline.0)
+        || cx.notes.load().election.reserved_timeline() > Some(at.timeline)
         || standby_health::newer_history(cx.instance(), at).is_some();
     if !may_be_another {
         return Course::Same;

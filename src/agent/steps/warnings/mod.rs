@@ -1,5 +1,7 @@
 //! Samples what may lead to an outage, and publishes it for `status`. Nothing here fails a monitor or changes a score.
 
+pub(crate) mod notes;
+
 use std::time::Duration;
 
 use crate::agent::context::Context;
@@ -34,7 +36,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let report = match forewarning::read(cx.instance(), session, &mut notes.certificates, deadline) {
         Ok(mut readings) => {
             if let Some(server) = &mut readings.server {
-                server.archive = cx.notes.load().archiving.readings;
+                server.archive = cx.notes.load().archiving.readings().clone();
             }
             judge(&readings, &published, now().into())
         }

@@ -4,6 +4,8 @@
 //! monitor that looks, by the next start notification, or by the standby's own start. Nothing here fails an action: a
 //! problem is logged once.
 
+pub(crate) mod notes;
+
 use std::time::{Duration, Instant};
 
 use crate::agent::context::Context;
@@ -88,7 +90,7 @@ pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
     let streams =
         cx.node.name().map_err(problem).and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
     let notes = cx.notes.load();
-    let is_in_doubt = notes.follow.follows_candidate || notes.logged.follow_problem.is_some();
+    let is_in_doubt = notes.follow.follows_candidate || notes.follow.problem.is_some();
     let interval = match streams {
         Ok(true) if !is_in_doubt => BETWEEN_CHECKS,
         Ok(_) => BETWEEN_QUESTIONS,
@@ -153,10 +155,10 @@ fn refuse_old_version(cx: &Context) -> Result<(), Problem> {
 pub(super) fn note_problem(cx: &Context, result: Result<(), Problem>) {
     let before = cx.notes.load();
     let problem = result.err();
-    if let Some(problem) = problem.as_ref().filter(|problem| before.logged.follow_problem.as_ref() != Some(problem)) {
+    if let Some(problem) = problem.as_ref().filter(|problem| before.follow.problem.as_ref() != Some(problem)) {
         log::warn!("this standby may not be following the promoted node: {problem}");
     }
-    cx.notes.change(|notes| notes.logged.follow_problem = problem);
+    cx.notes.change(|notes| notes.follow.problem = problem);
 }
 
 /// An error as a [`Problem`].

@@ -2,9 +2,11 @@
 //!
 //! An election may be waiting for this monitor, so the first try is brief, and asks the cluster nothing.
 
+pub(crate) mod notes;
+
+use self::notes::ReachabilityNotes;
 use super::change::about;
 use crate::agent::context::Context;
-use crate::agent::notes::ReachabilityNotes;
 use crate::cluster::members;
 use crate::instance::Session;
 use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
@@ -58,7 +60,7 @@ pub(crate) fn examine_successor(cx: &Context, session: &Session, successor: &Nod
     std::thread::sleep(PATIENT);
     let Some(mut second) = try_standbys(cx, session, &first) else { return false };
     // A primary that is stopped in any case would only be left without a successor.
-    let can_stay = cx.notes.load().transition.stop_planned != Some(true);
+    let can_stay = !cx.notes.load().transition.is_stop_planned();
     if can_stay && (before.has_reached_a_standby || !before.names(successor)) {
         second.turned_down_until_ms = ms_since_boot() + TURNED_DOWN_MS;
     }
@@ -69,7 +71,7 @@ pub(crate) fn examine_successor(cx: &Context, session: &Session, successor: &Nod
 
 /// The sender of a lost node lingers, so a second failure counts only if the standby has replied since the first.
 fn try_standbys(cx: &Context, session: &Session, before: &ReachabilityNotes) -> Option<ReachabilityNotes> {
-    let nodes: Vec<NodeName> = cx.notes.load().scoring.followers.iter().filter_map(|it| it.parse().ok()).collect();
+    let nodes = cx.notes.load().scoring.followers();
     let clients = standbys::clients(session, &nodes, limit(cx)).ok()?;
     let answers = each_concurrently(&clients, |it| is_accepted(&it.address, it.port, BRIEF));
     let mut found =
@@ -143,8 +145,8 @@ fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
 fn is_failing_over(cx: &Context, promoted: &[NodeName]) -> bool {
     let election = cx.notes.load().election;
     // That notification may have been missed.
-    let has_just_voted = election.undecided_seen_ms.is_some_and(|ms| ms_since_boot().abs_diff(ms) < PROMOTION_MS);
-    let awaits_post_promote = !promoted.is_empty() && election.undecided_since_ms.is_some() && has_just_voted;
+    let has_just_voted = election.was_held_within(PROMOTION_MS);
+    let awaits_post_promote = !promoted.is_empty() && election.is_undecided() && has_just_voted;
     awaits_post_promote || members::membership(cx.cluster(), limit(cx)).is_ok_and(|it| !it.unfenced.is_empty())
 }
 

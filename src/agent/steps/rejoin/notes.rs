@@ -1,0 +1,34 @@
+//! What one monitor leaves for the next about a standby that is too far behind. Without it, that is tried again.
+
+use serde::{Deserialize, Serialize};
+
+use crate::agent::notes::Event;
+
+/// What was tried for a standby that is too far behind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RejoinNotes {
+    /// It was cloned because it was too far behind, and was neither seen streaming nor started by an action since.
+    pub(super) cloned_behind: bool,
+    /// How far this standby was when its archive last supplied WAL that the primary no longer has.
+    pub(super) archive: Option<ArchiveNote>,
+}
+
+impl RejoinNotes {
+    pub(crate) fn forget_on(&mut self, event: Event) {
+        // A WAL receiver that is about to be refused its WAL also streams for a moment.
+        if matches!(event, Event::Start | Event::Streaming { has_lasted: true }) {
+            self.cloned_behind = false;
+        }
+    }
+}
+
+/// A standby that catches up from its archive.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ArchiveNote {
+    /// How far it had replayed.
+    pub(super) replayed: u64,
+    /// When that was seen first.
+    pub(super) since_ms: i64,
+}

@@ -1,0 +1,34 @@
+//! What one monitor leaves for the next about the warnings. Without it, a sample is taken at once.
+
+use serde::{Deserialize, Serialize};
+
+use crate::agent::notes::Event;
+use crate::policy::loaded_certificate::CertificateMemory;
+
+/// The last sample of what may lead to an outage.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WarningNotes {
+    /// When the next sample is due.
+    pub(super) due_ms: u64,
+    /// When the server had read its configuration, as of the last sample.
+    pub(super) loaded_at: String,
+    /// The text of the attribute `-warnings`.
+    pub(super) text: String,
+    /// When it was written; `None` if the cluster may have lost it.
+    pub(super) published_ms: Option<u64>,
+    pub(super) certificates: CertificateMemory,
+}
+
+impl WarningNotes {
+    /// For a reading that has changed since the last sample.
+    pub(crate) fn make_sample_due(&mut self) {
+        self.due_ms = 0;
+    }
+
+    pub(crate) fn forget_on(&mut self, event: Event) {
+        if event == Event::AttributesLost {
+            (self.published_ms, self.due_ms) = (None, 0);
+        }
+    }
+}
