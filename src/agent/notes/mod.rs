@@ -29,7 +29,7 @@ use super::steps::slots::notes::{KeepSizeNotes, SlotNotes};
 use super::steps::sync::notes::{StandbyNamesNotes, SyncNotes};
 use super::steps::warnings::notes::WarningNotes;
 pub(super) use event::Event;
-pub(super) use timer::{now, time_since};
+pub(super) use timer::Timer;
 
 /// The format of the notes. Those without one are in format 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +42,8 @@ impl Default for Version {
     }
 }
 
-/// The notes of one resource on this node. Times are milliseconds since boot; signed ones may lie before it.
+/// The notes of one resource on this node. A time that a policy judges is in milliseconds since boot; any other is a
+/// [`Timer`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Notes {

@@ -17,7 +17,7 @@ use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use nix::unistd::geteuid;
 use serde::Deserialize;
 
-use super::{Event, Notes, Version, time_since};
+use super::{Event, Notes, Timer, Version};
 use crate::agent::steps::server::notes::Postmaster;
 use crate::sys::{Memo, ms_since_boot, repeats, replace_atomically, write_new};
 
@@ -98,11 +98,11 @@ impl Notebook {
         self.change(|notes| notes.forget_on(event));
     }
 
-    /// Whether `pause` has passed since the time in this note. If so, the note gets the present time.
-    pub(crate) fn take_turn(&self, note: fn(&mut Notes) -> &mut Option<u64>, pause: Duration) -> bool {
-        let is_due = note(&mut self.load()).is_none_or(|last| time_since(last) >= pause);
+    /// Whether this timer has run for `pause`, or was never started. If so, it starts again.
+    pub(crate) fn restart_if_due(&self, timer: fn(&mut Notes) -> &mut Option<Timer>, pause: Duration) -> bool {
+        let is_due = timer(&mut self.load()).is_none_or(|last| last.has_run(pause));
         if is_due {
-            self.change(|notes| *note(notes) = Some(ms_since_boot()));
+            self.change(|notes| *timer(notes) = Some(Timer::now()));
         }
         is_due
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::readings::ArchiveReadings;
 use crate::types::{Lsn, Timeline};
@@ -15,24 +15,29 @@ pub(crate) struct ArchivingNotes {
     pub(super) loaded_at: String,
     pub(super) mode: ArchiveMode,
     pub(super) segment: u64,
-    pub(super) due_ms: u64,
+    #[serde(rename = "due_ms")]
+    pub(super) due: Timer,
     /// The timeline on which this primary has taken over its predecessor's WAL.
     pub(super) inherited_on: Option<Timeline>,
     /// The text of the attribute; `None` if the cluster may have lost it.
     pub(super) published_extent: Option<String>,
     /// When a worker may be started again.
-    pub(super) worker_due_ms: u64,
+    #[serde(rename = "worker_due_ms")]
+    pub(super) worker_due: Timer,
     /// When the primary next reads what the standbys offer.
-    pub(super) offers_due_ms: u64,
+    #[serde(rename = "offers_due_ms")]
+    pub(super) offers_due: Timer,
     /// The standbys that had files for it then.
     pub(super) offering: Vec<String>,
     /// Whether this standby has published an offer.
     pub(super) has_offer: bool,
     pub(super) readings: ArchiveReadings,
     /// Since when this standby streams while no other node publishes an extent.
-    pub(super) unpublished_since_ms: Option<u64>,
+    #[serde(rename = "unpublished_since_ms")]
+    pub(super) unpublished_since: Option<Timer>,
     /// Since when it lacks the oldest segment that waits on the primary.
-    pub(super) not_retained_since_ms: Option<u64>,
+    #[serde(rename = "not_retained_since_ms")]
+    pub(super) not_retained_since: Option<Timer>,
     /// The oldest WAL that this standby retains for the archive.
     pub(super) retained_from: Option<Lsn>,
     /// How much it has replayed since then, in bytes.
@@ -56,10 +61,10 @@ impl ArchivingNotes {
 
     pub(crate) fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Start | Event::AttributesLost) {
-            self.due_ms = 0;
+            self.due = Timer::DUE;
         }
         if event == Event::Start {
-            self.unpublished_since_ms = None;
+            self.unpublished_since = None;
         }
         if event == Event::AttributesLost {
             self.published_extent = None;

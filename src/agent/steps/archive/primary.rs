@@ -1,8 +1,10 @@
 //! The primary takes over its predecessor's unarchived WAL, and publishes what the archive has.
 
 use std::io;
+use std::time::Duration;
 
-use super::round::{PAUSE_MS, Round};
+use super::round::{BETWEEN_ROUNDS, Round};
+use crate::agent::notes::Timer;
 use crate::cluster::{archive, members};
 use crate::instance::archive::status::{self, Wal};
 use crate::instance::archive::unarchived;
@@ -17,19 +19,18 @@ use crate::policy::archive::placeholders;
 use crate::policy::archive::readings::ArchiveGap;
 use crate::policy::archive::refusal::Kept;
 use crate::policy::follow::address;
-use crate::sys::ms_since_boot;
 use crate::types::{Failure, History, Lsn, NodeName, Position};
 
 /// Reading the standbys' offers runs a program, and a healthy cluster has none.
-const OFFERS_PAUSE_MS: u64 = 3 * PAUSE_MS;
+const BETWEEN_OFFERS: Duration = Duration::from_secs(30);
 
 pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
     let Some(own) = round.cx.notes.load().published.timeline() else { return Ok(()) };
     let is_new = round.notes.inherited_on != Some(own);
-    if !is_new && !round.is_due() {
+    if !is_new && !round.notes.due.is_due() {
         return Ok(());
     }
-    round.pause();
+    round.notes.due = Timer::after(BETWEEN_ROUNDS);
     let history = timelines::lineage_of(round.cx.instance(), own).map_err(Failure::of)?;
     if is_new || round.notes.published_extent.is_none() {
         take_over(round, &history, is_new)?;
@@ -37,7 +38,7 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
     }
     (round.notes.retained_from, round.notes.retained, round.notes.readings.not_retained) = (None, 0, None);
     // After a demotion, the successor gets the whole time to publish its extent.
-    round.notes.unpublished_since_ms = None;
+    round.notes.unpublished_since = None;
 
     let extent = update_extent(round, &history)?;
     note_gap(round, &extent, &history);
@@ -49,11 +50,11 @@ pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
     if round.with_wal(move |wal| wal.has_earlier_ready(own))? {
         round.clear_way(own)?;
         // The archiver may be blocked until the next round.
-        round.notes.due_ms = 0;
+        round.notes.due = Timer::DUE;
     }
     let offers = read_offers(round, &extent)?;
     let has_work = unarchived::has_unarchived_aside(round.cx.instance()) || !offers.is_empty();
-    if has_work && round.takes_workers_turn() {
+    if has_work && round.admits_worker() {
         round.start_worker(own, with_hosts(round, offers))?;
     }
     Ok(())
@@ -93,7 +94,7 @@ fn take_over(round: &mut Round<'_>, history: &History, is_new: bool) -> Result<(
         let (number, first) = (files.len(), round.name(first));
         log::info!("archiving {number} WAL files from {first} on, which the last primary may not have archived");
     }
-    (round.notes.worker_due_ms, round.notes.offers_due_ms) = (0, 0);
+    (round.notes.worker_due, round.notes.offers_due) = (Timer::DUE, Timer::DUE);
     Ok(())
 }
 
@@ -168,10 +169,10 @@ fn note_gap(round: &mut Round<'_>, extent: &Extent, history: &History) {
 /// The files that standbys have and this node lacks. Empty while it is not time to ask.
 fn read_offers(round: &mut Round<'_>, extent: &Extent) -> Result<Vec<(NodeName, WalSet)>, Failure> {
     let is_expected = extent.gap().is_some() || !round.notes.offering.is_empty();
-    if !is_expected && ms_since_boot() < round.notes.offers_due_ms {
+    if !is_expected && !round.notes.offers_due.is_due() {
         return Ok(Vec::new());
     }
-    round.notes.offers_due_ms = ms_since_boot() + OFFERS_PAUSE_MS;
+    round.notes.offers_due = Timer::after(BETWEEN_OFFERS);
     let mut offers = Vec::new();
     for (node, files) in archive::read_offers(round.cx.cluster(), round.deadline).map_err(Failure::of)? {
         let files = files.without(&extent.archived).without(&extent.waiting);
@@ -181,7 +182,7 @@ fn read_offers(round: &mut Round<'_>, extent: &Extent) -> Result<Vec<(NodeName, 
     }
     let offering: Vec<_> = offers.iter().map(|(node, _)| node.to_string()).collect();
     if offering.iter().any(|node| !round.notes.offering.contains(node)) {
-        round.notes.worker_due_ms = 0;
+        round.notes.worker_due = Timer::DUE;
     }
     round.notes.offering = offering;
     Ok(offers)

@@ -1,9 +1,11 @@
 //! What a monitor's look at the archive has in common on a primary and on a standby.
 
 use std::io;
+use std::time::Duration;
 
 use super::notes::ArchivingNotes;
 use crate::agent::context::Context;
+use crate::agent::notes::Timer;
 use crate::cluster::{archive, finish};
 use crate::instance::Session;
 use crate::instance::archive::status::{self, Wal};
@@ -14,14 +16,14 @@ use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::{WalFile, WalSet};
 use crate::policy::archive::refusal::Unsent;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::Deadline;
 use crate::types::{Failure, Timeline};
 
 /// The time between two rounds. An older extent means more duplicates after a failover, never a gap.
-pub(super) const PAUSE_MS: u64 = 10_000;
+pub(crate) const BETWEEN_ROUNDS: Duration = Duration::from_secs(10);
 
 /// The time between two workers, as between two attempts of the archiver (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
-const WORKER_PAUSE_MS: u64 = 60_000;
+const BETWEEN_WORKERS: Duration = Duration::from_secs(60);
 
 /// One round of a monitor, with the notes for the next.
 pub(super) struct Round<'a> {
@@ -47,17 +49,9 @@ impl Round<'_> {
         }
         (self.notes.mode, self.notes.segment) = (mode, segment);
         // The administrator may have mended a command.
-        self.notes.worker_due_ms = 0;
+        self.notes.worker_due = Timer::DUE;
         self.session.loaded_at().clone_into(&mut self.notes.loaded_at);
         Ok(())
-    }
-
-    pub(super) fn is_due(&self) -> bool {
-        ms_since_boot() >= self.notes.due_ms
-    }
-
-    pub(super) fn pause(&mut self) {
-        self.notes.due_ms = ms_since_boot() + PAUSE_MS;
     }
 
     pub(super) fn with_wal<T: Send + 'static>(
@@ -94,7 +88,7 @@ impl Round<'_> {
         let Some(failed) = statistics.failing().map(str::to_owned) else { return Ok(()) };
         let name = failed.clone();
         if !supervisor::is_at_work(self.cx.instance()) && self.with_wal(move |wal| wal.clear_way(&name, own))? {
-            self.notes.worker_due_ms = 0;
+            self.notes.worker_due = Timer::DUE;
             worker::use_up_attempts(self.cx.instance(), self.session, &failed, self.deadline).map_err(Failure::of)?;
         }
         Ok(())
@@ -115,10 +109,10 @@ impl Round<'_> {
     }
 
     /// Whether a worker may start now. If so, the next one has to wait.
-    pub(super) fn takes_workers_turn(&mut self) -> bool {
-        let is_due = ms_since_boot() >= self.notes.worker_due_ms && !supervisor::is_at_work(self.cx.instance());
+    pub(super) fn admits_worker(&mut self) -> bool {
+        let is_due = self.notes.worker_due.is_due() && !supervisor::is_at_work(self.cx.instance());
         if is_due {
-            self.notes.worker_due_ms = ms_since_boot() + WORKER_PAUSE_MS;
+            self.notes.worker_due = Timer::after(BETWEEN_WORKERS);
         }
         is_due
     }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::round::Round;
-use crate::agent::notes::time_since;
+use super::round::{BETWEEN_ROUNDS, Round};
+use crate::agent::notes::Timer;
 use crate::cluster::archive;
 use crate::instance::Following;
 use crate::instance::archive::status::Wal;
@@ -16,7 +16,6 @@ use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::{WalFile, WalSet};
 use crate::policy::archive::readings::ArchiveReadings;
 use crate::policy::archive::retention::{affordable, to_offer};
-use crate::sys::ms_since_boot;
 use crate::types::{Failure, History, Lsn, Timeline};
 
 /// After this time without a published extent, the primary is taken to have none: it is at the other site, archives
@@ -37,11 +36,11 @@ pub(super) fn look_after(round: &mut Round<'_>, following: &Following) -> Result
     if round.notes.inherited_on.take().is_some() {
         round.notes.readings = ArchiveReadings::default();
         round.notes.offering.clear();
-        round.notes.not_retained_since_ms = None;
-    } else if !round.is_due() {
+        round.notes.not_retained_since = None;
+    } else if !round.notes.due.is_due() {
         return Ok(());
     }
-    round.pause();
+    round.notes.due = Timer::after(BETWEEN_ROUNDS);
     let stored = round.with_wal(Wal::extent)?;
     round.notes.retained_from = round.notes.retained_from.or(stored.as_ref().map(|extent| extent.retain_from));
     let published = exchange(round)?;
@@ -80,8 +79,8 @@ fn exchange(round: &mut Round<'_>) -> Result<Published, Failure> {
     let (own, others): (Vec<_>, Vec<_>) = published.into_iter().partition(|(publisher, _)| *publisher == node);
     let newest = others.into_iter().map(|(_, extent)| extent).max_by_key(|extent| extent.reached);
     if newest.is_some() {
-        round.notes.unpublished_since_ms = None;
-    } else if time_since(*round.notes.unpublished_since_ms.get_or_insert_with(ms_since_boot)) < UNPUBLISHED {
+        round.notes.unpublished_since = None;
+    } else if !round.notes.unpublished_since.get_or_insert_with(Timer::now).has_run(UNPUBLISHED) {
         return Ok(Published::NotYet);
     }
     if !own.is_empty() {
@@ -131,9 +130,9 @@ fn note_not_retained(round: &mut Round<'_>, oldest: Option<WalFile>) -> Result<(
         Some(file) if !round.with_wal(move |wal| Ok(wal.has(file)))? => Some(file),
         _ => None,
     };
-    let since = lacking.map(|_| round.notes.not_retained_since_ms.unwrap_or_else(ms_since_boot));
-    let has_lasted = since.is_some_and(|since| time_since(since) >= LASTING);
-    round.notes.not_retained_since_ms = since;
+    let since = lacking.map(|_| round.notes.not_retained_since.unwrap_or_else(Timer::now));
+    let has_lasted = since.is_some_and(|since| since.has_run(LASTING));
+    round.notes.not_retained_since = since;
     round.notes.readings.not_retained = lacking.filter(|_| has_lasted).map(|file| round.name(file));
     Ok(())
 }
@@ -147,7 +146,7 @@ fn archive_for_itself(round: &mut Round<'_>, timeline: Timeline) -> Result<(), F
         wal.aside()
     })?;
     round.note_unsent(&aside)?;
-    if !aside.is_empty() && round.takes_workers_turn() {
+    if !aside.is_empty() && round.admits_worker() {
         round.start_worker(timeline, Vec::new())?;
     }
     Ok(())
@@ -155,7 +154,7 @@ fn archive_for_itself(round: &mut Round<'_>, timeline: Timeline) -> Result<(), F
 
 /// No primary will fetch what this node has set aside.
 fn archive_by_command(round: &mut Round<'_>) -> Result<(), Failure> {
-    if unarchived::has_unarchived_aside(round.cx.instance()) && round.takes_workers_turn() {
+    if unarchived::has_unarchived_aside(round.cx.instance()) && round.admits_worker() {
         supervisor::start_archiving(round.cx.instance(), &round.cx.request.resource).map_err(Failure::of)?;
     }
     Ok(())

@@ -1,10 +1,12 @@
 //! Applies the parameter `hba`, and tells which rules this node has. Nothing here fails an action.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::about;
 use super::notes::HbaNotes;
 use crate::agent::context::Context;
+use crate::agent::notes::Timer;
 use crate::instance::files::settings;
 use crate::instance::files::shared_hba::{HbaFiles, changed_at, rules_in};
 use crate::instance::process::processes;
@@ -12,17 +14,17 @@ use crate::instance::server::connect;
 use crate::instance::{Session, SqlError};
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::Deadline;
 use crate::types::{HbaReport, SharedHba, stable_hash};
 
-/// After how long rules are checked again that could not be installed, in milliseconds.
-const RETRY_MS: u64 = 60_000;
+/// After how long rules are checked again that could not be installed.
+const RETRY: Duration = Duration::from_secs(60);
 
 /// For a running server. This costs one system call until the parameter or the file changes.
 pub(super) fn look_after(cx: &Context, session: Option<&Session>) {
     let (noted, parameter) = (cx.notes.load().hba, stable_hash(&cx.request.parameters.hba));
     let reported = HbaReport::parse(&noted.report).filter(|report| report.parameter == parameter);
-    let is_due = noted.due_ms.is_some_and(|due| due <= ms_since_boot());
+    let is_due = noted.due.is_some_and(Timer::is_due);
     if reported.is_some() && !is_due && noted.changed_at == changed_at(&noted.path) {
         return;
     }
@@ -31,9 +33,9 @@ pub(super) fn look_after(cx: &Context, session: Option<&Session>) {
     let outcome =
         path.clone().and_then(|path| install(cx, &path, deadline).and_then(|()| try_out(cx, &path, deadline)));
     if deadline.has_passed() && outcome.is_err() && !is_due {
-        return cx.notes.change(|notes| notes.hba.due_ms = Some(0));
+        return cx.notes.change(|notes| notes.hba.due = Some(Timer::DUE));
     }
-    let (path, due_ms) = (path.unwrap_or_default(), outcome.is_err().then(|| ms_since_boot() + RETRY_MS));
+    let (path, due) = (path.unwrap_or_default(), outcome.is_err().then(|| Timer::after(RETRY)));
     let changed_at = changed_at(&path);
     let files = HbaFiles::read(cx.instance(), &path, cx.deadline().at_most(ONE_LOOK)).ok();
     // Without the parameter, a file that cannot be found is none of the agent's business.
@@ -44,13 +46,13 @@ pub(super) fn look_after(cx: &Context, session: Option<&Session>) {
     }
     let file = changed_at.and(files).map(|files| files.rules().fingerprint());
     let report = HbaReport { parameter, file, refusal }.text();
-    cx.notes.change(|notes| notes.hba = HbaNotes { path, changed_at, due_ms, report });
+    cx.notes.change(|notes| notes.hba = HbaNotes { path, changed_at, due, report });
     about::note(cx, about::noted(cx));
 }
 
 /// Before a launch, so that a node that was away never serves with outdated rules.
 pub(super) fn prepare_launch(cx: &Context) {
-    cx.notes.change(|notes| notes.hba.due_ms = Some(0));
+    cx.notes.change(|notes| notes.hba.due = Some(Timer::DUE));
     if_shared(cx, |path, deadline| install(cx, path, deadline));
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 
 /// The requests that must not be obeyed twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,8 @@ pub(crate) struct HbaNotes {
     /// The time of the file's last change.
     pub(super) changed_at: Option<(i64, i64)>,
     /// When to look again although nothing has changed.
-    pub(super) due_ms: Option<u64>,
+    #[serde(rename = "due_ms")]
+    pub(super) due: Option<Timer>,
     /// The text for the attribute `-about`.
     pub(super) report: String,
 }
@@ -77,9 +78,11 @@ pub(crate) struct HbaNotes {
 #[serde(default)]
 pub(crate) struct NextStartNotes {
     /// When the server is next asked whether its files have changed.
-    pub(super) ask_ms: u64,
+    #[serde(rename = "ask_ms")]
+    pub(super) question_due: Timer,
     /// When they are next examined although they have not.
-    pub(super) examine_ms: u64,
+    #[serde(rename = "examine_ms")]
+    pub(super) examination_due: Timer,
     /// What they were like at the last examination.
     pub(super) digest: Option<u64>,
     /// Whether that has found a mistake.

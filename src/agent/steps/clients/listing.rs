@@ -5,27 +5,28 @@ use std::time::Duration;
 
 use super::notes::ClientNotes;
 use crate::agent::context::Context;
+use crate::agent::notes::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{self, ClusterError, members};
 use crate::instance::process::connections;
 use crate::instance::server::clients;
 use crate::instance::{Session, address};
 use crate::policy::connections::Connections;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::Deadline;
 use crate::types::{Role, stable_hash};
 
 /// With a monitor every 2 s, every connection that is 10 s old is listed.
-const BETWEEN_LISTS_MS: u64 = 5_000;
+const BETWEEN_LISTS: Duration = Duration::from_secs(5);
 
 /// Younger connections are not listed. Each change of the list is a line in every node's log, and those of clients that
 /// connect for each request have ended long before a failover.
 const LEAST_AGE: Duration = Duration::from_secs(2);
 
 /// How often the addresses and the nodes are read. An unchanged list is then written again, in case a node has lost it.
-const BETWEEN_QUERIES_MS: u64 = 60_000;
+const BETWEEN_QUERIES: Duration = Duration::from_secs(60);
 
 /// The first monitor of a new primary runs beside the start of its addresses.
-const AFTER_PROMOTION_MS: u64 = 1_500;
+const AFTER_PROMOTION: Duration = Duration::from_millis(1_500);
 
 /// The last step of a monitor.
 pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
@@ -46,8 +47,8 @@ pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
 }
 
 pub(crate) fn after_promotion(cx: &Context) {
-    let list_due_ms = ms_since_boot() + AFTER_PROMOTION_MS;
-    cx.notes.change(|notes| notes.clients = ClientNotes { list_due_ms, ..ClientNotes::default() });
+    let list_due = Timer::after(AFTER_PROMOTION);
+    cx.notes.change(|notes| notes.clients = ClientNotes { list_due, ..ClientNotes::default() });
 }
 
 fn give_to_standbys(
@@ -56,21 +57,21 @@ fn give_to_standbys(
     noted: &mut ClientNotes,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let now = ms_since_boot();
-    if now < noted.list_due_ms {
+    if !noted.list_due.is_due() {
         return Ok(());
     }
-    noted.list_due_ms = now + BETWEEN_LISTS_MS;
+    let now = Timer::now();
+    noted.list_due = now.plus(BETWEEN_LISTS);
     let mut established = established(cx, deadline);
     if established.is_empty() {
         return Ok(());
     }
     let mut queried = Ok(());
-    if now >= noted.query_due_ms {
+    if noted.query_due.is_due() {
         // If that fails, those of the last query will mostly do.
         queried = read_addresses_and_nodes(cx, noted, deadline.at_most(deadline.remaining() * 2 / 3));
         if queried.is_ok() {
-            (noted.query_due_ms, noted.digest) = (now + BETWEEN_QUERIES_MS, None);
+            (noted.query_due, noted.digest) = (now.plus(BETWEEN_QUERIES), None);
         }
     }
     established.retain(|(server, _)| noted.addresses.contains(&server.ip()));

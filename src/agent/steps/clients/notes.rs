@@ -4,17 +4,19 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::types::NodeName;
 
 /// The list of connections that this primary has given to the other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct ClientNotes {
-    pub(super) list_due_ms: u64,
+    #[serde(rename = "list_due_ms")]
+    pub(super) list_due: Timer,
     pub(super) digest: Option<u64>,
     /// When the next two are read again.
-    pub(super) query_due_ms: u64,
+    #[serde(rename = "query_due_ms")]
+    pub(super) query_due: Timer,
     /// The virtual addresses that go with the primary.
     pub(super) addresses: Vec<IpAddr>,
     /// The nodes that run a standby.
@@ -24,7 +26,7 @@ pub(crate) struct ClientNotes {
 impl ClientNotes {
     pub(crate) fn forget_on(&mut self, event: Event) {
         if event.may_change_instances() || event == Event::AttributesLost {
-            self.query_due_ms = 0;
+            self.query_due = Timer::DUE;
         }
     }
 }

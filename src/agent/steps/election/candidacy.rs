@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::exclusion::{self, QUESTIONS};
 use super::{final_position, misconfigured};
 use crate::agent::context::Context;
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::agent::steps::site::guard;
 use crate::agent::steps::sync::restoration;
 use crate::cluster::{Cluster, ClusterError, attributes, heartbeats, members, scores};
@@ -28,7 +28,7 @@ use crate::types::{Failure, NodeName, Recorded, Role, Score, Timeline};
 const REPLAY: Duration = Duration::from_secs(2);
 
 /// How long a standby without a promotion score trusts that a primary it has seen still exists.
-const BELIEVED_MS: u64 = 30_000;
+const BELIEVED: Duration = Duration::from_secs(30);
 
 /// The outcome of an attempt to stand for election.
 #[derive(Debug, PartialEq, Eq)]
@@ -95,7 +95,7 @@ pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
         return log::warn!("cannot mark this node as established in the cluster: {error}");
     }
     match final_position::withdraw(cx, role, timeline) {
-        Ok(true) => cx.notes.change(|notes| (notes.presence.established, notes.presence.cut_off_ms) = (true, None)),
+        Ok(true) => cx.notes.change(|notes| (notes.presence.established, notes.presence.cut_off_since) = (true, None)),
         Ok(false) => {}
         Err(error) => log::warn!("cannot withdraw this node's final position: {error}"),
     }
@@ -113,8 +113,8 @@ pub(crate) fn stand_again(cx: &Context) {
 /// receiver trusts a primary whose node has lost power for `wal_receiver_timeout`, or forever. A standby with a
 /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
 pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
-    let now = ms_since_boot();
-    if now < cx.notes.load().stream.upstream_trusted_until_ms {
+    let now = Timer::now();
+    if !cx.notes.load().stream.upstream_trusted_until.is_due() {
         return true;
     }
     let (own, deadline) = (cx.node.name(), cx.deadline().at_most(QUESTIONS / 4));
@@ -127,11 +127,11 @@ pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
         if would_stand(&promoted) {
             return false;
         }
-        now + BELIEVED_MS
+        now.plus(BELIEVED)
     } else {
-        u64::MAX
+        Timer::NEVER
     };
-    cx.notes.change(|notes| notes.stream.upstream_trusted_until_ms = until);
+    cx.notes.change(|notes| notes.stream.upstream_trusted_until = until);
     true
 }
 
@@ -240,7 +240,7 @@ pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
         if streams {
             notes.forget_on(Event::Streaming { has_lasted: notes.stream.monitors_without == 0 });
         } else {
-            notes.stream.upstream_trusted_until_ms = 0;
+            notes.stream.upstream_trusted_until = Timer::DUE;
         }
         notes.stream.monitors_without = looks;
     });

@@ -6,7 +6,7 @@ use super::lineage;
 use super::notes::NotStreamingNote;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::time_since;
+use crate::agent::notes::Timer;
 use crate::cluster::{finish, heartbeats, members, safety_records, scores};
 use crate::instance::files::{data_directory, promise};
 use crate::instance::position;
@@ -23,7 +23,7 @@ use crate::policy::election::scores::GRACE;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::sync::target::Wish;
 use crate::sys::repeats::NEWS;
-use crate::sys::{Deadline, ms_since_boot, now};
+use crate::sys::{Deadline, now};
 use crate::types::{Failure, Moment, NodeName, Position, Score, Timeline, Vote};
 
 /// The time limit for all queries of one decision.
@@ -39,11 +39,11 @@ const QUORUM: Duration = Duration::from_secs(2);
 /// standbys has carried on meanwhile. `streams` is `None` if unknown.
 pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
     let before = cx.notes.load().presence.not_streaming;
-    let now = ms_since_boot();
+
     // A time in the future was noted before a reboot.
-    let noted = before.clone().filter(|note| note.since_ms <= now);
-    let note = noted.unwrap_or_else(|| NotStreamingNote { since_ms: now, ..NotStreamingNote::default() });
-    let away = Duration::from_millis(now - note.since_ms);
+    let noted = before.clone().filter(|note| note.since.is_due());
+    let note = noted.unwrap_or_else(|| NotStreamingNote { since: Timer::now(), ..NotStreamingNote::default() });
+    let away = note.since.elapsed();
     let asks = streams == Some(false) && away >= GRACE;
     if asks && Wish::is_on(&cx.request.parameters) {
         // The primary may take something else for this standby. The next monitor tries again.
@@ -124,7 +124,7 @@ pub(crate) fn settle_objection(
         );
     }
     if is_judged {
-        cx.notes.change(|notes| notes.presence.cut_off_ms = None);
+        cx.notes.change(|notes| notes.presence.cut_off_since = None);
     }
     // Even a node with another objection, since the others wait to hear which timeline it is on.
     let fork = timeline.and_then(|timeline| lineage::adopt_or_find_fork(cx, timeline, durable));
@@ -168,8 +168,10 @@ fn may_have_been_passed_over(
     let is_established =
         || Ok(notes.presence.established || heartbeats::started_nodes(cx.cluster(), deadline)?.contains(own));
     let facts = DoubtFacts { own, nodes: &durable.nodes, on_record };
-    doubts_on_return(facts, notes.presence.cut_off_ms.map(time_since), is_established, || members::present(deadline))
-        .map_err(Failure::of)
+    doubts_on_return(facts, notes.presence.cut_off_since.map(Timer::elapsed), is_established, || {
+        members::present(deadline)
+    })
+    .map_err(Failure::of)
 }
 
 /// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
@@ -231,6 +233,6 @@ pub(crate) fn can_fetch_missing_wal(
 pub(crate) fn note_loss_of_quorum(cx: &Context) {
     if !members::has_quorum(cx.deadline().at_most(QUORUM)).unwrap_or(true) {
         cx.notes
-            .change(|notes| notes.presence.cut_off_ms = notes.presence.cut_off_ms.or_else(|| Some(ms_since_boot())));
+            .change(|notes| notes.presence.cut_off_since = notes.presence.cut_off_since.or_else(|| Some(Timer::now())));
     }
 }

@@ -3,7 +3,7 @@
 //! | without | the effect |
 //! |---|---|
 //! | `established` | the cluster is asked instead; if it has lost that too, the node counts as having just come back |
-//! | `cut_off_ms` | a stop without quorum is forgotten, so the node might not disqualify itself on its return |
+//! | `cut_off_since` | a stop without quorum is forgotten, so the node might not disqualify itself on its return |
 //! | `monitored_ms` | a server that went down while it was not monitored is not disqualified for that |
 //! | `not_streaming` | the wait before this standby disqualifies itself begins again |
 
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::ocf::Operation;
 use crate::sys::ms_since_boot;
 use crate::types::{NodeName, Timeline};
@@ -85,7 +85,8 @@ pub(crate) struct PresenceNotes {
     #[serde(rename = "here")]
     pub(super) established: bool,
     /// When this instance was stopped without quorum. It has neither streamed nor been the primary since.
-    pub(super) cut_off_ms: Option<u64>,
+    #[serde(rename = "cut_off_ms")]
+    pub(super) cut_off_since: Option<Timer>,
     /// The last primary's timeline when this node disqualified itself because too few nodes were present. It does so
     /// once per timeline, so that an administrator can reinstate it.
     pub(super) doubted_timeline: Option<u32>,
@@ -116,7 +117,8 @@ impl PresenceNotes {
 #[serde(default)]
 pub(crate) struct NotStreamingNote {
     /// When that was seen first.
-    pub(super) since_ms: u64,
+    #[serde(rename = "since_ms")]
+    pub(super) since: Timer,
     /// The heartbeats seen since then from primaries that cannot see their standbys, by node.
     pub(super) words: BTreeMap<String, String>,
 }
@@ -129,7 +131,7 @@ pub(crate) struct StreamNotes {
     pub(super) followed_timeline: Option<u32>,
     /// Until when this standby's upstream is trusted to be the cluster's primary, as long as it keeps streaming.
     #[serde(rename = "fed_until_ms")]
-    pub(super) upstream_trusted_until_ms: u64,
+    pub(super) upstream_trusted_until: Timer,
     /// How many monitors in a row found this standby not streaming.
     #[serde(rename = "looks_without_stream")]
     pub(super) monitors_without: u32,
@@ -154,7 +156,7 @@ impl StreamNotes {
         let may_lack_primary = matches!(event, Event::Completed(Operation::Demote | Operation::Stop));
         let may_lack_score = matches!(event, Event::Start | Event::AttributesLost | Event::StateAttributeLost);
         if may_lack_primary || may_lack_score {
-            self.upstream_trusted_until_ms = 0;
+            self.upstream_trusted_until = Timer::DUE;
         }
     }
 }

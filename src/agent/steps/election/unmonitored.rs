@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use super::{exclusion, final_position};
 use crate::agent::context::Context;
-use crate::agent::notes::now;
+
 use crate::cluster::{members, record};
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::policy::election::cause::Cause;
 use crate::policy::election::disqualification::{may_have_gone_on, went_unmonitored};
-use crate::sys::Deadline;
+use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, Record};
 
 /// How often the time of the last monitor is saved, so that not every monitor has to write.
@@ -88,4 +88,8 @@ fn disqualify_unmonitored(cx: &Context) -> Result<(), Failure> {
     let record = record::read(cx.cluster(), deadline).map_err(Failure::of)?;
     let Some(last) = may_have_gone_on(&own, record.as_ref()) else { return Ok(()) };
     exclusion::disqualify_self(cx, Cause::Unmonitored(last.to_owned()), deadline)
+}
+
+fn now() -> i64 {
+    i64::try_from(ms_since_boot()).unwrap_or(i64::MAX)
 }

@@ -96,7 +96,7 @@ pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
         Ok(_) => BETWEEN_QUESTIONS,
         Err(problem) => return note_problem(cx, Err(problem)),
     };
-    if cx.notes.take_turn(|notes| &mut notes.follow.asked_ms, interval) {
+    if cx.notes.restart_if_due(|notes| &mut notes.follow.asked, interval) {
         note_problem(cx, follow(cx, session, None, deadline));
     }
 }
@@ -114,7 +114,7 @@ fn follow_by_itself(cx: &Context, promoted: Option<&[NodeName]>) -> Result<(), P
         (State::Running(Role::Primary), _) => Ok(()),
         // The first monitor that reaches the server looks, whatever it streams from by then.
         _ => {
-            cx.notes.change(|notes| notes.follow.asked_ms = None);
+            cx.notes.change(|notes| notes.follow.asked = None);
             Ok(())
         }
     }

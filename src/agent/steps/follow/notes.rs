@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 
 /// When `primary_conninfo` is checked again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -10,7 +10,7 @@ use crate::agent::notes::Event;
 pub(crate) struct FollowNotes {
     /// When this standby last asked the cluster whom to follow.
     #[serde(rename = "asked_whom_to_follow_ms")]
-    pub(super) asked_ms: Option<u64>,
+    pub(super) asked: Option<Timer>,
     /// This standby follows a candidate, which may not have been promoted; or `follow` may have just been switched on.
     pub(super) follows_candidate: bool,
     /// What keeps this standby from following the promoted node, as already logged.
@@ -21,13 +21,13 @@ pub(crate) struct FollowNotes {
 impl FollowNotes {
     /// The upstream may be another standby, so the next monitor asks whom to follow even if this one streams.
     pub(crate) fn doubt_upstream(&mut self) {
-        (self.follows_candidate, self.asked_ms) = (true, None);
+        (self.follows_candidate, self.asked) = (true, None);
     }
 
     pub(crate) fn forget_on(&mut self, event: Event) {
         if let Event::ParametersChanged { follows_promoted } = event {
             self.follows_candidate |= follows_promoted;
-            self.asked_ms = None;
+            self.asked = None;
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::notes::KnownNodes;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::Notes;
+use crate::agent::notes::{Notes, Timer};
 use crate::agent::steps::sync::restoration;
 use crate::cluster::{finish, members, record, safety_records};
 use crate::instance::Session;
@@ -18,7 +18,7 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
 use crate::sys::repeats::NEWS;
-use crate::sys::{Deadline, ms_since_boot, now};
+use crate::sys::{Deadline, now};
 use crate::types::{Lsn, Moment, NodeName, Position, Role, Score, Stored, Timeline};
 
 /// How long one write may take.
@@ -59,7 +59,7 @@ fn begin_of(cx: &Context, timeline: Timeline) -> Lsn {
 
 /// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
 pub(crate) fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
-    let now = ms_since_boot();
+    let now = Timer::now();
     let since = |node: &NodeName| notes.absences.missing.get(node.as_str()).copied().unwrap_or(now);
     notes.absences.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).collect();
     let Some(known) = notes.scoring.members.as_mut() else { return };
@@ -103,7 +103,7 @@ pub(crate) fn reread_and_repair_records(
     confirm_disqualifications(cx, &durable, deadline);
     let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
     let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
-    notes.scoring.members = Some(KnownNodes { read_ms: ms_since_boot(), nodes, disqualified });
+    notes.scoring.members = Some(KnownNodes { read: Timer::now(), nodes, disqualified });
     notes.sync.note_records(&durable);
     Some(durable)
 }
@@ -203,9 +203,7 @@ fn write_changes(
 
 /// How long each node has been absent, according to this primary's monitors.
 pub(crate) fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
-    let now = ms_since_boot();
-    let away = |since: &u64| Duration::from_millis(now.saturating_sub(*since));
-    notes.absences.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, away(since)))).collect()
+    notes.absences.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, since.elapsed()))).collect()
 }
 
 fn parsed(names: &[String]) -> BTreeSet<NodeName> {

@@ -16,11 +16,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::agent::steps::server::notes::Postmaster;
 use crate::ocf::Operation;
 use crate::policy::standby_health::Progress;
-use crate::sys::ms_since_boot;
+
 use crate::types::{Lsn, NodeName, Position, Timeline};
 
 /// A server, and the end of its WAL on disk.
@@ -123,7 +123,7 @@ impl WalNotes {
 #[serde(default)]
 pub(crate) struct AbsenceNotes {
     /// Nodes that the primary's monitor finds disconnected, with the time at which it first did.
-    pub(super) missing: BTreeMap<String, u64>,
+    pub(super) missing: BTreeMap<String, Timer>,
 }
 
 impl AbsenceNotes {
@@ -189,7 +189,8 @@ impl ScoringNotes {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ScoreMemory {
     /// When they were read.
-    pub(super) read_ms: u64,
+    #[serde(rename = "read_ms")]
+    pub(super) read: Timer,
     /// The WAL senders at that time. A node that has reconnected has a different one.
     pub(super) senders: String,
     /// The scores, as `srv1=1001 srv2=1000`.
@@ -203,8 +204,7 @@ impl ScoreMemory {
     /// Whether the scores can be trusted, given the current WAL senders.
     #[must_use]
     pub(super) fn is_fresh(&self, senders: &str) -> bool {
-        let age = Duration::from_millis(ms_since_boot().saturating_sub(self.read_ms));
-        age < Self::TRUSTED && self.senders == senders
+        !self.read.has_run(Self::TRUSTED) && self.senders == senders
     }
 }
 
@@ -212,7 +212,8 @@ impl ScoreMemory {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KnownNodes {
     /// When they were read.
-    pub(super) read_ms: u64,
+    #[serde(rename = "read_ms")]
+    pub(super) read: Timer,
     /// All of them.
     pub(super) nodes: Vec<String>,
     /// Those that are disqualified.
@@ -227,12 +228,12 @@ impl KnownNodes {
     /// Whether it can be trusted. A time in the future is from before a boot, or set by [`Self::expire`].
     #[must_use]
     pub(super) fn is_fresh(&self) -> bool {
-        ms_since_boot().checked_sub(self.read_ms).is_some_and(|ms| Duration::from_millis(ms) < Self::TRUSTED)
+        self.read.is_due() && !self.read.has_run(Self::TRUSTED)
     }
 
     /// Makes the next monitor read it again.
     pub(super) fn expire(&mut self) {
-        self.read_ms = u64::MAX;
+        self.read = Timer::NEVER;
     }
 }
 
@@ -252,7 +253,7 @@ pub(crate) struct PublishedNotes {
     pub(super) lag: String,
     /// When it did.
     #[serde(rename = "published_lag_ms")]
-    pub(super) lag_ms: u64,
+    pub(super) lag_published: Timer,
 }
 
 impl PublishedNotes {
@@ -284,8 +285,9 @@ pub(crate) struct HistoryNotes {
     pub(super) seen_promoted: Vec<String>,
     /// The node to which this primary has announced its handover.
     pub(super) handover_to: Option<String>,
-    /// Since when the entry of this primary lacks the time until its address has started, in milliseconds since boot.
-    pub(super) awaits_address_ms: Option<u64>,
+    /// Since when the entry of this primary lacks the time until its address has started.
+    #[serde(rename = "awaits_address_ms")]
+    pub(super) awaits_address_since: Option<Timer>,
 }
 
 impl HistoryNotes {
@@ -299,7 +301,7 @@ impl HistoryNotes {
 
     pub(crate) fn forget_on(&mut self, event: Event) {
         if event == Event::SteppedDown {
-            (self.promoted_at_ms, self.handover_to, self.awaits_address_ms) = (None, None, None);
+            (self.promoted_at_ms, self.handover_to, self.awaits_address_since) = (None, None, None);
         }
         if event == Event::FinalStop {
             self.seen_promoted.clear();
@@ -310,13 +312,14 @@ impl HistoryNotes {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::ms_since_boot;
 
     #[test]
     fn scores_are_believed_for_a_while_and_while_the_same_processes_send() {
-        let memory = ScoreMemory { read_ms: ms_since_boot(), senders: "7".to_owned(), ..ScoreMemory::default() };
+        let memory = ScoreMemory { read: Timer::now(), senders: "7".to_owned(), ..ScoreMemory::default() };
         assert!(memory.is_fresh("7"));
         assert!(!memory.is_fresh("7 8"));
-        assert!(!ScoreMemory { read_ms: 0, ..memory.clone() }.is_fresh("7") || ms_since_boot() < 10_000);
+        assert!(!ScoreMemory { read: Timer::DUE, ..memory.clone() }.is_fresh("7") || ms_since_boot() < 10_000);
     }
 
     #[test]

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::time_since;
+use crate::agent::notes::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{ClusterError, promotion_history};
 use crate::policy::succession::{Facts, entry, prolonged};
-use crate::sys::{Deadline, ms_since_boot, now};
+use crate::sys::{Deadline, now};
 use crate::types::{NodeName, Promotion, Record, Timeline};
 
 /// The time limit for writing an attribute.
@@ -66,19 +66,19 @@ fn enter(
         causes: found.causes.clone(),
     };
     let entry = entry(record, before, facts);
-    cx.notes.change(|notes| notes.history.awaits_address_ms = entry.without.map(|_| ms_since_boot()));
+    cx.notes.change(|notes| notes.history.awaits_address_since = entry.without.map(|_| Timer::now()));
     promotion_history::write_with_record(cx.cluster(), &found, &entry, record, deadline)
 }
 
 /// For the monitors after a switchover: adds the time that clients have waited for the address.
 pub(crate) fn add_wait_for_address(cx: &Context) {
-    let Some(since) = cx.notes.load().history.awaits_address_ms else { return };
+    let Some(since) = cx.notes.load().history.awaits_address_since else { return };
     let is_settled = amend(cx, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
         log::warn!("the promotion history may lack the time until the address had started: {error}");
         false
     });
-    if is_settled || time_since(since) > ADDRESS {
-        cx.notes.change(|notes| notes.history.awaits_address_ms = None);
+    if is_settled || since.has_run(ADDRESS) {
+        cx.notes.change(|notes| notes.history.awaits_address_since = None);
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::promotion_history;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Notes, time_since};
+use crate::agent::notes::{Event, Notes, Timer};
 use crate::agent::steps::checks;
 use crate::cluster::{finish, record, reports, wal_retention};
 use crate::instance::files::control;
@@ -14,7 +14,7 @@ use crate::instance::{Sending, Session};
 use crate::policy::archive::ArchiveMode;
 use crate::policy::election::durable::Durable;
 use crate::policy::lag::{Lag, is_due};
-use crate::sys::{Deadline, Running, ms_since_boot};
+use crate::sys::{Deadline, Running};
 use crate::types::{Failure, Record, Stored, Timeline};
 
 /// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
@@ -115,12 +115,12 @@ pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending,
 
 /// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
 pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
-    if !is_due(&reports::parse_lag(&before.published.lag), time_since(before.published.lag_ms), lags) {
+    if !is_due(&reports::parse_lag(&before.published.lag), before.published.lag_published.elapsed(), lags) {
         return;
     }
     let text = reports::lag_text(lags);
     if reports::publish_lag(cx.cluster(), &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
-        cx.notes.change(|notes| (notes.published.lag, notes.published.lag_ms) = (text, ms_since_boot()));
+        cx.notes.change(|notes| (notes.published.lag, notes.published.lag_published) = (text, Timer::now()));
     }
 }
 

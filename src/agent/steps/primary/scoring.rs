@@ -7,7 +7,7 @@ use super::disqualifications::{self, Look, away_for};
 use super::notes::ScoreMemory;
 use super::publication;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Notes};
+use crate::agent::notes::{Event, Notes, Timer};
 use crate::agent::steps::reachability;
 use crate::agent::steps::server::takeover;
 use crate::agent::steps::slots::copies;
@@ -301,7 +301,7 @@ fn senders(sending: &Sending) -> String {
 
 fn memory_of(scores: &Scores, senders: String) -> ScoreMemory {
     let scores: Vec<_> = scores.iter().map(|(node, score)| format!("{node}={score}")).collect();
-    ScoreMemory { read_ms: ms_since_boot(), senders, scores: scores.join(" ") }
+    ScoreMemory { read: Timer::now(), senders, scores: scores.join(" ") }
 }
 
 /// The cached scores; `None` if the cache is corrupt.

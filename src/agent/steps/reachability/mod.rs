@@ -4,32 +4,35 @@
 
 pub(crate) mod notes;
 
+use std::time::Duration;
+
 use self::notes::ReachabilityNotes;
 use super::change::about;
 use crate::agent::context::Context;
+use crate::agent::notes::Timer;
 use crate::cluster::members;
 use crate::instance::Session;
 use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
 use crate::instance::server::{standbys, upstream};
 use crate::policy::follow::address;
 use crate::policy::reachability::Unreached;
-use crate::sys::{Deadline, concurrently, each_concurrently, ms_since_boot};
+use crate::sys::{Deadline, concurrently, each_concurrently};
 use crate::types::{Conninfo, NodeName, Role};
 
-/// How often the ports are tried, in milliseconds: by each monitor of a standby.
-const TRIED_MS: u64 = 9_000;
+/// How often the ports are tried: by each monitor of a standby.
+const TRIED: Duration = Duration::from_secs(9);
 
 /// How long a successor that was turned down stays without a score in any case, so that its switchover is taken back.
-const TURNED_DOWN_MS: u64 = 20_000;
+const TURNED_DOWN: Duration = Duration::from_secs(20);
 
 /// How long after a vote the post-promote notification is usually due.
 const PROMOTION_MS: u64 = 30_000;
 
 /// A step of each monitor.
 pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
-    let (before, now) = (cx.notes.load().reachability, ms_since_boot());
+    let (before, now) = (cx.notes.load().reachability, Timer::now());
     let is_primary = role == Role::Primary;
-    let is_due = now >= before.due_ms || before.is_primary != is_primary;
+    let is_due = before.due.is_due() || before.is_primary != is_primary;
     if !is_due || cx.deadline().remaining() < PATIENT * 4 {
         return;
     }
@@ -38,12 +41,12 @@ pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
         Some(session) => try_upstream(cx, session, &before),
         None => None,
     };
-    publish(cx, ReachabilityNotes { due_ms: now + TRIED_MS, is_primary, ..found.unwrap_or_default() });
+    publish(cx, ReachabilityNotes { due: now.plus(TRIED), is_primary, ..found.unwrap_or_default() });
 }
 
 /// The standbys that this primary gives no promotion score.
 pub(crate) fn without_score(notes: &ReachabilityNotes) -> impl Iterator<Item = NodeName> {
-    let applies = notes.is_primary && (notes.reaches_a_standby || ms_since_boot() < notes.turned_down_until_ms);
+    let applies = notes.is_primary && (notes.reaches_a_standby || !notes.turned_down_until.is_due());
     notes.unreached.iter().filter(move |_| applies).map(|it| it.node.clone())
 }
 
@@ -62,7 +65,7 @@ pub(crate) fn examine_successor(cx: &Context, session: &Session, successor: &Nod
     // A primary that is stopped in any case would only be left without a successor.
     let can_stay = !cx.notes.load().transition.is_stop_planned();
     if can_stay && (before.has_reached_a_standby || !before.names(successor)) {
-        second.turned_down_until_ms = ms_since_boot() + TURNED_DOWN_MS;
+        second.turned_down_until = Timer::after(TURNED_DOWN);
     }
     let is_turned_down = without_score(&second).any(|node| node == *successor);
     publish(cx, second);
@@ -75,7 +78,7 @@ fn try_standbys(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
     let clients = standbys::clients(session, &nodes, limit(cx)).ok()?;
     let answers = each_concurrently(&clients, |it| is_accepted(&it.address, it.port, BRIEF));
     let mut found =
-        ReachabilityNotes { is_primary: true, turned_down_until_ms: before.turned_down_until_ms, ..Default::default() };
+        ReachabilityNotes { is_primary: true, turned_down_until: before.turned_down_until, ..Default::default() };
     let mut suspects = Vec::new();
     for (client, answer) in clients.iter().zip(answers) {
         if answer == Some(true) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::agent::notes::Timer;
 use crate::policy::reachability::Unreached;
 use crate::types::NodeName;
 
@@ -12,7 +13,8 @@ use crate::types::NodeName;
 #[serde(default)]
 pub(crate) struct ReachabilityNotes {
     /// When the next is due.
-    pub(super) due_ms: u64,
+    #[serde(rename = "due_ms")]
+    pub(super) due: Timer,
     /// This instance's role at that time.
     pub(super) is_primary: bool,
     pub(super) has_upstream_failed: bool,
@@ -22,7 +24,8 @@ pub(crate) struct ReachabilityNotes {
     /// It did so earlier, so no firewall admits only the virtual address.
     pub(super) has_reached_a_standby: bool,
     /// Until then it does not matter whether it does.
-    pub(super) turned_down_until_ms: u64,
+    #[serde(rename = "turned_down_until_ms")]
+    pub(super) turned_down_until: Timer,
     /// For the attribute `-about`.
     pub(super) unreached: Vec<Unreached>,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 
 /// What was tried for a standby that is too far behind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,5 +30,6 @@ pub(crate) struct ArchiveNote {
     /// How far it had replayed.
     pub(super) replayed: u64,
     /// When that was seen first.
-    pub(super) since_ms: i64,
+    #[serde(rename = "since_ms")]
+    pub(super) since: Timer,
 }

@@ -4,7 +4,7 @@
 use super::notes::ArchiveNote;
 use super::{plan, worker};
 use crate::agent::context::Context;
-use crate::agent::notes::{now, time_since};
+use crate::agent::notes::Timer;
 use crate::agent::steps::server::{overrides, stopping};
 use crate::cluster::state;
 use crate::instance::Session;
@@ -94,12 +94,12 @@ fn track_progress(cx: &Context, trouble: &Trouble, mut look: Look) -> Option<Con
     let without = overrides::runs_without_archive(cx);
     look.has_command |= without;
     let note = cx.notes.load().rejoin.archive;
-    let before = note.as_ref().map(|note| Before { replayed: Lsn(note.replayed), since: time_since(note.since_ms) });
+    let before = note.as_ref().map(|note| Before { replayed: Lsn(note.replayed), since: note.since.elapsed() });
     let verdict = from_archive(&look, before);
     log::debug!("verdict on catching up from the archive: {verdict:?}, from {look:?} and {before:?}");
     match verdict {
         FromArchive::CatchesUp => cx.notes.change(|notes| {
-            notes.rejoin.archive = Some(ArchiveNote { replayed: look.replayed.0, since_ms: now() });
+            notes.rejoin.archive = Some(ArchiveNote { replayed: look.replayed.0, since: Timer::now() });
         }),
         FromArchive::Waits => {}
         FromArchive::Cannot => return None,

@@ -19,13 +19,12 @@ use std::time::Duration;
 
 use super::election::candidacy;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Notes};
+use crate::agent::notes::{Event, Notes, Timer};
 use crate::cluster::{heartbeats, reports, state};
 use crate::instance::rejoin::inventory;
 use crate::policy::condition::{Condition, DegradedMemory, DegradedStep, Showing, degraded_step, showing};
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::survey::node::{Node, ONE_LOOK};
-use crate::sys::ms_since_boot;
 use crate::sys::repeats::NEWS;
 use crate::types::{Degraded, ExitCode, Failure, Role};
 
@@ -33,11 +32,11 @@ use crate::types::{Degraded, ExitCode, Failure, Role};
 pub(super) const CALL: Duration = Duration::from_secs(2);
 
 /// How often the attribute is checked: it vanishes when the attribute daemon restarts, and the agent is not notified.
-const BETWEEN_LOOKS_MS: u64 = 60_000;
+const BETWEEN_LOOKS: Duration = Duration::from_secs(60);
 
 /// How often a listed result is removed again. Pacemaker's controller remembers it and lists it again for every new DC.
 /// A notification covers a new DC that comes with a change of the cluster; this covers the other cases.
-const BETWEEN_REMOVALS_MS: u64 = 60_000;
+const BETWEEN_REMOVALS: Duration = Duration::from_secs(60);
 
 /// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
 pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> Option<Condition> {
@@ -130,7 +129,7 @@ fn show(cx: &Context, state: &InstanceState, notes: &mut Notes) {
         Showing::Publish => match state::show(cx.cluster(), Some(words), cx.deadline().at_most(CALL)) {
             Ok(()) => {
                 (notes.report.state_shown, notes.report.has_failed) = (Some(words.to_owned()), false);
-                notes.report.state_checked_ms = ms_since_boot();
+                notes.report.state_checked = Timer::now();
             }
             Err(error) if !notes.report.has_failed => {
                 log::warn!("cannot show the state '{words}' as a node attribute: {error}");
@@ -144,11 +143,10 @@ fn show(cx: &Context, state: &InstanceState, notes: &mut Notes) {
 /// Checks whether the published state has vanished, and if so republishes that this node has been here. If the
 /// check fails, the state is assumed to be present. The node's score is checked on the same occasion.
 fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
-    let now = ms_since_boot();
-    if now.saturating_sub(notes.report.state_checked_ms) < BETWEEN_LOOKS_MS {
+    if !notes.report.state_checked.has_run(BETWEEN_LOOKS) {
         return false;
     }
-    notes.report.state_checked_ms = now;
+    notes.report.state_checked = Timer::now();
     let Ok(own) = cx.node.name() else { return false };
     candidacy::restore_score(cx.cluster(), &own, cx.deadline().at_most(CALL));
     let shown = state::read_all(cx.cluster(), cx.deadline().at_most(CALL));
@@ -187,7 +185,7 @@ fn report_if_degraded(cx: &Context, condition: &Condition, notes: &mut Notes) ->
         Role::Standby => ExitCode::Degraded,
     };
     crate::ocf::report(&Failure::new(code, reason));
-    notes.report.degraded_unlisted_ms = Some(0);
+    notes.report.degraded_unlisted = Some(Timer::DUE);
     Some(code)
 }
 
@@ -201,9 +199,9 @@ fn reports_degraded(cx: &Context) -> bool {
 
 /// Removes an earlier degraded result from the list of failed actions.
 fn unlist_degraded(cx: &Context, notes: &mut Notes) {
-    let Some(last) = notes.report.degraded_unlisted_ms.filter(|_| !cx.request.meta.restores_history) else { return };
-    let now = ms_since_boot();
-    if now.saturating_sub(last) < BETWEEN_REMOVALS_MS && last != 0 {
+    let Some(last) = notes.report.degraded_unlisted.filter(|_| !cx.request.meta.restores_history) else { return };
+    let now = Timer::now();
+    if last != Timer::DUE && !last.has_run(BETWEEN_REMOVALS) {
         return;
     }
     let own = cx.node.name().map_err(|e| e.to_string());
@@ -211,7 +209,7 @@ fn unlist_degraded(cx: &Context, notes: &mut Notes) {
         state::unlist_degraded(cx.cluster(), &own, cx.deadline().at_most(CALL)).map_err(|e| e.to_string())
     });
     match removed {
-        Ok(()) => notes.report.degraded_unlisted_ms = Some(now.max(1)),
+        Ok(()) => notes.report.degraded_unlisted = Some(now),
         Err(why) => log::warn!("cannot remove a past degraded state from the failed actions: {why}"),
     }
 }
@@ -230,7 +228,7 @@ pub(crate) fn clear(cx: &Context, restarts: bool) {
     (notes.report.state_seen, notes.report.state_shown, notes.report.degraded_seen) = (None, None, None);
     notes.report.deep_interval_ms = None;
     if notes.report.degraded_reported.take().is_some() {
-        notes.report.degraded_unlisted_ms = Some(0);
+        notes.report.degraded_unlisted = Some(Timer::DUE);
         unlist_degraded(cx, &mut notes);
     }
     if let Some(Err(error)) = hiding.map(|running| running.finish(shortly)) {

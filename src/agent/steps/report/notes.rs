@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
-use crate::sys::ms_since_boot;
+use crate::agent::notes::{Event, Timer};
 
 /// What Pacemaker was told about this instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,7 +13,8 @@ pub(crate) struct ReportNotes {
     /// The state that the node attribute shows.
     pub(super) state_shown: Option<String>,
     /// When that attribute was last verified.
-    pub(super) state_checked_ms: u64,
+    #[serde(rename = "state_checked_ms")]
+    pub(super) state_checked: Timer,
     /// Why the last monitor found the instance degraded.
     pub(super) degraded_seen: Option<String>,
     /// What the last monitor reported to Pacemaker about that.
@@ -25,9 +25,10 @@ pub(crate) struct ReportNotes {
     /// That report was withdrawn, and the monitor that made it has not returned another result since. Pacemaker only
     /// learns of a result that differs from the previous one.
     pub(super) degraded_withdrawn: bool,
-    /// When a degraded result was removed from the failed actions: 0 when that is due, `None` when there was no such
-    /// result.
-    pub(super) degraded_unlisted_ms: Option<u64>,
+    /// When a degraded result was removed from the failed actions: [`Timer::DUE`] when that is due, `None` when there
+    /// was no such result.
+    #[serde(rename = "degraded_unlisted_ms")]
+    pub(super) degraded_unlisted: Option<Timer>,
     /// The fingerprint of the kept directories that the cluster was last told about.
     pub(super) kept_listed: String,
     /// The cluster may have another list, from before a boot.
@@ -43,7 +44,7 @@ pub(crate) struct ReportNotes {
 impl ReportNotes {
     /// Another attribute of this node's was found. They vanish together, so the state need not be asked for.
     pub(crate) fn note_attributes_found(&mut self) {
-        self.state_checked_ms = ms_since_boot();
+        self.state_checked = Timer::now();
     }
 
     pub(crate) fn forget_on(&mut self, event: Event) {
@@ -60,8 +61,8 @@ impl ReportNotes {
             self.deep_interval_ms = None;
         }
         // A change in the cluster may have brought a new DC, to which every node reports its remembered results again.
-        if matches!(event, Event::Completed(_)) && self.degraded_unlisted_ms.is_some() {
-            self.degraded_unlisted_ms = Some(0);
+        if matches!(event, Event::Completed(_)) && self.degraded_unlisted.is_some() {
+            self.degraded_unlisted = Some(Timer::DUE);
         }
     }
 }

@@ -8,13 +8,14 @@ use super::relaunch::{self, Launching};
 use super::startup;
 use super::takeover::{self, Check};
 use crate::agent::context::Context;
+use crate::agent::notes::Timer;
 use crate::agent::steps::election::unmonitored;
 use crate::agent::steps::follow;
 use crate::cluster::{self, cib::Cib};
 use crate::instance::process::processes;
 use crate::instance::{address, reconnection};
 use crate::policy::lifecycle::deferred_start::{BRIEFLY, Departure, Need, Stop, Successor, departure, need};
-use crate::sys::{Deadline, Pace, ms_since_boot};
+use crate::sys::{Deadline, Pace};
 use crate::types::Failure;
 
 /// How often Pacemaker is asked about the addresses' stops.
@@ -58,8 +59,7 @@ pub(crate) fn start_or_defer(cx: &Context, launching: Launching, has_all_wal: Ve
     // Whoever starts it meanwhile gets no second primary.
     takeover::write_standby_signal(cx, Check::Nothing)?;
     log::info!("the server stays down until {} has left this node", listed(&departure));
-    let deferred =
-        DeferredStart { departure, overdue_since_ms: None, has_all_wal, is_handed_over: launching.is_compared };
+    let deferred = DeferredStart { departure, overdue_since: None, has_all_wal, is_handed_over: launching.is_compared };
     cx.notes.change(|notes| notes.transition.deferred_start = Some(deferred));
     // Without the note, a monitor would take the stopped server for a failure.
     if is_pending(cx) { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) }
@@ -126,9 +126,9 @@ pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
     unmonitored::disqualify_if_unmonitored(cx);
     let have_left = await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() / 4);
     if !have_left {
-        let since = deferred.overdue_since_ms.unwrap_or_else(ms_since_boot);
-        if ms_since_boot().saturating_sub(since) / 1000 < deferred.departure.seconds {
-            let noted = DeferredStart { overdue_since_ms: Some(since), ..deferred };
+        let since = deferred.overdue_since.unwrap_or_else(Timer::now);
+        if !since.has_run(Duration::from_secs(deferred.departure.seconds)) {
+            let noted = DeferredStart { overdue_since: Some(since), ..deferred };
             cx.notes.change(|notes| notes.transition.deferred_start = Some(noted));
             return Ok(Progress::AddressIsHere);
         }

@@ -1,8 +1,7 @@
 //! A server that runs and looks healthy, but does no work or would not survive a restart.
 
-use std::time::Duration;
-
 use crate::agent::context::Context;
+use crate::agent::notes::Timer;
 use crate::instance::process::progress;
 use crate::instance::server::login;
 use crate::policy::lifecycle::monitor::{Answer, suspension, without_fork};
@@ -26,15 +25,13 @@ pub(crate) fn fail_when_suspended(cx: &Context) -> Result<(), Failure> {
 
 /// Fails a server that has admitted nobody for long, because it cannot fork. A restart frees its memory and processes.
 pub(crate) fn fail_when_unable_to_fork(cx: &Context, role: Role, refused: Option<&str>) -> Result<(), Failure> {
-    let now = ms_since_boot();
     let fails_now = refused.is_some() && login::cannot_fork(cx.instance());
-    let since = fails_now.then(|| cx.notes.load().server.cannot_fork_since_ms.unwrap_or(now));
-    cx.notes.change(|notes| notes.server.cannot_fork_since_ms = since);
+    let since = fails_now.then(|| cx.notes.load().server.cannot_fork_since.unwrap_or_else(Timer::now));
+    cx.notes.change(|notes| notes.server.cannot_fork_since = since);
     let (Some(since), Some(why)) = (since, refused) else { return Ok(()) };
-    let lasts = Duration::from_millis(now.saturating_sub(since));
-    match without_fork(role, lasts, progress::newest_login(cx.instance()), why) {
+    match without_fork(role, since.elapsed(), progress::newest_login(cx.instance()), why) {
         Answer::Failed(code, why) => {
-            cx.notes.change(|notes| notes.server.cannot_fork_since_ms = None);
+            cx.notes.change(|notes| notes.server.cannot_fork_since = None);
             Err(Failure::new(code, why))
         }
         Answer::Running(_) | Answer::RunningWithWarning(..) | Answer::NotRunning | Answer::LookAgain(_) => Ok(()),

@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::ocf::Operation;
 use crate::policy::lifecycle::deferred_start::Departure;
 
@@ -25,8 +25,8 @@ pub(crate) struct ServerNotes {
     /// The id of a suspended process of this standby, and when it was first seen suspended.
     pub(super) suspended: Option<(i32, u64)>,
     /// Since when each monitor has found the postmaster unable to fork.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) cannot_fork_since_ms: Option<u64>,
+    #[serde(rename = "cannot_fork_since_ms", skip_serializing_if = "Option::is_none")]
+    pub(super) cannot_fork_since: Option<Timer>,
 }
 
 impl ServerNotes {
@@ -56,7 +56,8 @@ pub(crate) struct RecoveryNote {
     /// The server that recovers.
     pub(super) postmaster: Postmaster,
     /// When it was last seen making progress.
-    pub(super) worked_ms: u64,
+    #[serde(rename = "worked_ms")]
+    pub(super) worked: Timer,
 }
 
 /// What Pacemaker has announced for this instance; from `notify` for `demote` and `stop`.
@@ -122,7 +123,8 @@ pub(crate) struct DeferredStart {
     /// The virtual addresses that have to leave first.
     pub(super) departure: Departure,
     /// When a monitor first found them still here.
-    pub(super) overdue_since_ms: Option<u64>,
+    #[serde(rename = "overdue_since_ms")]
+    pub(super) overdue_since: Option<Timer>,
     /// The standbys that its shutdown has waited for.
     pub(super) has_all_wal: Vec<String>,
     /// It was the only primary, and was shut down cleanly.

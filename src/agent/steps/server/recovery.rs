@@ -4,13 +4,12 @@ use std::time::{Duration, Instant};
 
 use super::notes::RecoveryNote;
 use crate::agent::context::Context;
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::instance::process::progress;
 use crate::instance::server::replay;
 use crate::instance::{Session, Watch};
 use crate::survey::node::ONE_LOOK;
 use crate::survey::server::recovery_makes_progress;
-use crate::sys::ms_since_boot;
 
 /// How long replay must be blocked by queries, and how often that is checked. Short lock waits happen all the time.
 pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
@@ -20,9 +19,7 @@ pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
     let noted = cx.notes.load().server.recovery;
     let now = progress::postmaster_identity(cx.instance());
     match noted.filter(|note| Some(note.postmaster) == now) {
-        Some(note) if !recovery_makes_progress(cx.instance(), watch) => {
-            Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
-        }
+        Some(note) if !recovery_makes_progress(cx.instance(), watch) => note.worked.elapsed(),
         _ => {
             note_recovery(cx);
             Duration::ZERO
@@ -33,7 +30,7 @@ pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
 /// Notes that the server is in recovery and has made progress.
 pub(crate) fn note_recovery(cx: &Context) {
     let postmaster = progress::postmaster_identity(cx.instance());
-    let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
+    let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked: Timer::now() });
     if cx.notes.load().server.recovery.is_none() {
         log::warn!("the server is in recovery and accepts no connections yet; waiting as long as it makes progress");
     }

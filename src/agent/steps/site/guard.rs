@@ -120,7 +120,7 @@ pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
     if !cx.has_other_site() {
         return None;
     }
-    let is_due = cx.notes.take_turn(|notes| &mut notes.site.asked_ms, BETWEEN_QUESTIONS);
+    let is_due = cx.notes.restart_if_due(|notes| &mut notes.site.asked, BETWEEN_QUESTIONS);
     if !is_due {
         return None;
     }
@@ -143,6 +143,6 @@ pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
     );
     log_once(cx, Some(why.clone()));
     // The next monitor asks again, or it would report a healthy primary until the next question is due.
-    cx.notes.change(|notes| notes.site.asked_ms = None);
+    cx.notes.change(|notes| notes.site.asked = None);
     Some(Condition::new(Role::Primary, Activity::BothSitesWrite, Some(why)))
 }

@@ -2,12 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::agent::notes::Timer;
+
 /// The last answers of the other site.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct SiteNotes {
     /// When this primary last found that the other site takes no writes.
-    pub(super) asked_ms: Option<u64>,
+    #[serde(rename = "asked_ms")]
+    pub(super) asked: Option<Timer>,
     /// The last promotion of this node was refused on account of the ticket or the other site.
     pub(super) promotion_refused: bool,
     /// What is wrong between the sites, as already logged.

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use super::notes::SlotNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::time_since;
+use crate::agent::notes::Timer;
 use crate::cluster::scores;
 use crate::instance::Session;
 use crate::instance::server::failover_slots;
-use crate::sys::ms_since_boot;
 use crate::types::Priorities;
 
 const BETWEEN_READS: Duration = Duration::from_secs(10);
@@ -36,9 +35,9 @@ pub(crate) fn refresh_priorities(cx: &Context, notes: &mut SlotNotes) -> Priorit
     if cx.request.parameters.failover_slots() != Ok(true) {
         return priorities;
     }
-    if notes.copies_read_ms.is_none_or(|read| time_since(read) >= BETWEEN_READS) {
+    if notes.copies_read.is_none_or(|read| read.has_run(BETWEEN_READS)) {
         if let Ok(copies) = scores::read_slot_copies(cx.cluster(), cx.deadline().at_most(QUESTION)) {
-            (notes.copies, notes.copies_read_ms) = (copies.into_iter().collect(), Some(ms_since_boot()));
+            (notes.copies, notes.copies_read) = (copies.into_iter().collect(), Some(Timer::now()));
         }
     }
     priorities.after_slots(&notes.copies)

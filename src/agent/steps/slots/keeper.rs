@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::notes::SlotNotes;
-use crate::agent::notes::{now, time_since};
+use crate::agent::notes::Timer;
 use crate::cluster::{Cluster, ClusterError, members, safety_records, scores, wal_retention};
 use crate::instance::files::volume;
 use crate::instance::server::standbys;
@@ -15,7 +15,7 @@ use crate::policy::site::facts::StandbySite;
 use crate::policy::slots::plan::{left_behind, needs_look};
 use crate::policy::slots::primary_slot::{View, needs_published_hold};
 use crate::policy::slots::view::{KnownMembers, Volume, asks_for_members, own_slots};
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::Deadline;
 use crate::types::{Hold, Lsn, Members, NodeName, Role, SlotName};
 
 /// The time limit for one query to the cluster: the answer can wait for another monitor.
@@ -62,7 +62,7 @@ pub(super) enum Connection {
 
 /// Logs a failure unless it is remembered, and remembers it.
 pub(super) fn warn_once(notes: &mut SlotNotes, what: &str, why: &str) {
-    if notes.refused.insert(what.to_owned(), ms_since_boot()).is_none() {
+    if notes.refused.insert(what.to_owned(), Timer::now()).is_none() {
         log::warn!("cannot {what}: {why}");
     }
 }
@@ -74,7 +74,7 @@ pub(super) fn warn_of_cluster(notes: &mut SlotNotes, what: &str, why: &ClusterEr
 
 /// Whether this failed too recently to be retried.
 pub(super) fn failed_lately(keeper: &Keeper<'_>, what: &str) -> bool {
-    keeper.notes.refused.get(what).is_some_and(|since| time_since(*since) < RETRY)
+    keeper.notes.refused.get(what).is_some_and(|since| !since.has_run(RETRY))
 }
 
 /// The flush positions of the connected standbys. Without the cluster's node list, their names are taken as node names.
@@ -108,14 +108,14 @@ pub(super) fn refresh_surroundings(keeper: &mut Keeper<'_>, role: Role, somebody
 
 /// Makes the next refresh ask the cluster, even if that has failed lately.
 pub(super) fn make_members_due(notes: &mut SlotNotes) {
-    notes.nodes_asked_ms = None;
+    notes.nodes_asked = None;
     notes.refused.remove(READ_NODES);
 }
 
 /// The nodes of the cluster, or `None` if unknown. Asks the cluster when that is due, and notes its answer.
 fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
     let known = KnownMembers {
-        age: keeper.notes.nodes_asked_ms.map(time_since),
+        age: keeper.notes.nodes_asked.map(Timer::elapsed),
         misses_node: somebody_is_away || !keeper.notes.left.is_empty(),
         misses_instance: keeper.notes.instances.len() < keeper.notes.nodes.len(),
     };
@@ -146,7 +146,7 @@ fn note(keeper: &mut Keeper<'_>, members: &Members) {
     let names = |nodes: &BTreeSet<NodeName>| nodes.iter().map(ToString::to_string).collect();
     keeper.notes.nodes = names(&members.nodes);
     keeper.notes.instances = names(&members.instances);
-    keeper.notes.nodes_asked_ms = Some(now());
+    keeper.notes.nodes_asked = Some(Timer::now());
     keeper.notes.refused.remove(READ_NODES);
 }
 
@@ -154,10 +154,10 @@ fn note(keeper: &mut Keeper<'_>, members: &Members) {
 fn track_departures(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> BTreeMap<SlotName, Duration> {
     let Some(members) = members else { return BTreeMap::new() };
     let left = left_behind(&keeper.facts.slots, members, &keeper.own, role);
-    let since = |name: &SlotName| keeper.notes.left.get(name.as_str()).copied().unwrap_or_else(now);
+    let since = |name: &SlotName| keeper.notes.left.get(name.as_str()).copied().unwrap_or_else(Timer::now);
     let left: BTreeMap<_, _> = left.into_iter().map(|name| (since(&name), name)).map(|(s, n)| (n, s)).collect();
     keeper.notes.left = left.iter().map(|(name, since)| (name.to_string(), *since)).collect();
-    left.into_iter().map(|(name, since)| (name, time_since(since))).collect()
+    left.into_iter().map(|(name, since)| (name, since.elapsed())).collect()
 }
 
 /// The volume that holds the WAL. A failure is logged once, and noted for that.
@@ -169,10 +169,10 @@ pub(super) fn check_volume(instance: &Instance, notes: &mut SlotNotes) -> Option
 /// How long no WAL receiver has been streaming. Updates the notes.
 pub(super) fn track_stream(keeper: &mut Keeper<'_>) -> Duration {
     if keeper.facts.streaming {
-        keeper.notes.not_streaming_since_ms = None;
+        keeper.notes.not_streaming_since = None;
         return Duration::ZERO;
     }
-    time_since(*keeper.notes.not_streaming_since_ms.get_or_insert_with(now))
+    keeper.notes.not_streaming_since.get_or_insert_with(Timer::now).elapsed()
 }
 
 /// The replay position at the previous check, if the slots are due for a check against the primary's published hold.
@@ -184,7 +184,7 @@ pub(super) fn schedule_check(keeper: &mut Keeper<'_>) -> Option<Lsn> {
         keeper.notes.looked_at = Some(end.to_string());
         return None;
     };
-    let failed_lately = keeper.notes.look_failed_ms.is_some_and(|since| time_since(since) < BETWEEN_HOLD_READS);
+    let failed_lately = keeper.notes.look_failed.is_some_and(|since| !since.has_run(BETWEEN_HOLD_READS));
     (!failed_lately && needs_look(&keeper.facts.slots, end, before, keeper.facts.segment)).then_some(before)
 }
 
@@ -200,31 +200,31 @@ pub(super) fn refresh_hold(
     if !(for_slots || for_name || for_rows) || failed_lately(keeper, READ_HOLD) {
         return None;
     }
-    keeper.notes.rows_asked_ms = for_rows.then(ms_since_boot).or(keeper.notes.rows_asked_ms);
+    keeper.notes.rows_asked = for_rows.then(Timer::now).or(keeper.notes.rows_asked);
     let word = wal_retention::read_hold(keeper.cluster, keeper.deadline.at_most(QUESTION));
     let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
     // After a promotion, the first monitors of all nodes run at once: the primary may be just about to publish.
-    let is_first_miss = word.is_none() && keeper.notes.look_failed_ms.is_none();
+    let is_first_miss = word.is_none() && keeper.notes.look_failed.is_none();
     if for_name && !is_first_miss {
-        keeper.notes.name_asked_ms = Some(ms_since_boot());
+        keeper.notes.name_asked = Some(Timer::now());
     }
     if for_slots && word.is_some() {
         keeper.notes.looked_at = Some(keeper.facts.end.to_string());
     }
-    keeper.notes.look_failed_ms = word.is_none().then(ms_since_boot);
+    keeper.notes.look_failed = word.is_none().then(Timer::now);
     Some(word)
 }
 
 /// A former primary's slots keep their `xmin`, however little WAL is written.
 fn wants_hold_for_rows(keeper: &Keeper<'_>) -> bool {
     let holds_rows = own_slots(&keeper.facts.slots).iter().any(|own| own.slot.holds_rows && own.slot.user.is_none());
-    holds_rows && keeper.notes.rows_asked_ms.is_none_or(|asked| time_since(asked) >= BETWEEN_HOLD_READS / 4)
+    holds_rows && keeper.notes.rows_asked.is_none_or(|asked| asked.has_run(BETWEEN_HOLD_READS / 4))
 }
 
 fn wants_hold_for_name(keeper: &Keeper<'_>, not_streaming_for: Duration) -> bool {
     let own = SlotName::of(&keeper.own);
     let view = View { value: &keeper.facts.primary_slot_name, own: &own, used: true, not_streaming_for };
-    let asked_lately = keeper.notes.name_asked_ms.is_some_and(|asked| time_since(asked) < BETWEEN_HOLD_READS);
+    let asked_lately = keeper.notes.name_asked.is_some_and(|asked| !asked.has_run(BETWEEN_HOLD_READS));
     needs_published_hold(&view) && keeper.notes.written_name.is_none() && !asked_lately
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::policy::slots::keep_size::Limits;
 use crate::types::NodeName;
 
@@ -17,45 +17,51 @@ pub(crate) struct SlotNotes {
     /// Those that had an instance of the resource.
     pub(super) instances: Vec<String>,
     /// When the cluster was asked for its nodes; `None` when it must be asked again.
-    pub(super) nodes_asked_ms: Option<i64>,
+    #[serde(rename = "nodes_asked_ms")]
+    pub(super) nodes_asked: Option<Timer>,
     /// Slots of nodes that the cluster does not know, with the time at which that was first seen.
-    pub(super) left: BTreeMap<String, i64>,
+    pub(super) left: BTreeMap<String, Timer>,
     /// The hold that this primary last published.
     pub(super) published: Option<String>,
     /// When the primary's hold was last read to decide about this node's own slot.
-    pub(super) name_asked_ms: Option<u64>,
+    #[serde(rename = "name_asked_ms")]
+    pub(super) name_asked: Option<Timer>,
     /// When it was last read for slots that hold back `VACUUM`.
-    pub(super) rows_asked_ms: Option<u64>,
+    #[serde(rename = "rows_asked_ms")]
+    pub(super) rows_asked: Option<Timer>,
     /// The replay position when the primary's hold was last read.
     pub(super) looked_at: Option<String>,
     /// When reading it last found no usable hold.
-    pub(super) look_failed_ms: Option<u64>,
+    #[serde(rename = "look_failed_ms")]
+    pub(super) look_failed: Option<Timer>,
     /// Since when no WAL receiver is streaming.
     #[serde(rename = "unfed_since_ms")]
-    pub(super) not_streaming_since_ms: Option<i64>,
+    pub(super) not_streaming_since: Option<Timer>,
     /// A value of `primary_slot_name` that was written, and the one that was in effect then and still is.
     pub(super) written_name: Option<(String, String)>,
     /// What could not be done, with the time of the last try.
-    pub(super) refused: BTreeMap<String, u64>,
+    pub(super) refused: BTreeMap<String, Timer>,
     /// The number of usable failover slots that this standby has published.
     pub(super) published_copies: Option<u32>,
     /// That of each standby, and when this primary has read them.
     pub(super) copies: BTreeMap<NodeName, u32>,
-    pub(super) copies_read_ms: Option<u64>,
+    #[serde(rename = "copies_read_ms")]
+    pub(super) copies_read: Option<Timer>,
     /// When a slot was given up for lack of disk space.
-    pub(super) gave_up_ms: Option<u64>,
+    #[serde(rename = "gave_up_ms")]
+    pub(super) gave_up: Option<Timer>,
 }
 
 impl SlotNotes {
     /// For a `primary_slot_name` that may no longer be the one that the last monitor has written.
     pub(crate) fn forget_slot_name(&mut self) {
-        (self.written_name, self.name_asked_ms) = (None, None);
+        (self.written_name, self.name_asked) = (None, None);
     }
 
     pub(crate) fn forget_on(&mut self, event: Event) {
         let has_new_parameters = matches!(event, Event::ParametersChanged { .. });
         if has_new_parameters || event.may_change_instances() {
-            (self.nodes_asked_ms, self.name_asked_ms, self.look_failed_ms) = (None, None, None);
+            (self.nodes_asked, self.name_asked, self.look_failed) = (None, None, None);
         }
         if has_new_parameters {
             self.refused.clear();

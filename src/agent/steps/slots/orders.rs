@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use super::keeper::{self, Connection, Keeper, QUESTION, warn_of_cluster, warn_once};
+use crate::agent::notes::Timer;
 use crate::cluster::wal_retention;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_rejoins, rejoin_slots_to_give_up};
+use crate::sys::Deadline;
 use crate::sys::repeats::NEWS;
-use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
 
 /// How long to wait for a requested checkpoint: the server completes it on its own.
@@ -81,7 +82,7 @@ fn give_up(
     retained: u64,
     free: u64,
 ) -> Result<(), SqlError> {
-    keeper.notes.gave_up_ms = Some(ms_since_boot());
+    keeper.notes.gave_up = Some(Timer::now());
     let gone = match user {
         Some(user) => slots::take_slot_from(keeper.session, user, name, keeper.deadline)?,
         None => slots::drop_slot(keeper.session, name, keeper.deadline)?,
@@ -122,7 +123,7 @@ fn give_up_rejoins(keeper: &mut Keeper<'_>) -> Connection {
         );
         processes::terminate(keeper.instance, pid);
     }
-    keeper.notes.gave_up_ms = Some(ms_since_boot());
+    keeper.notes.gave_up = Some(Timer::now());
     remove_wal(keeper);
     Connection::Spent
 }

@@ -7,7 +7,7 @@ use super::keeper::{self, Connection, Keeper, Surroundings, warn_once};
 use super::notes::SlotNotes;
 use super::{failover, orders, senders};
 use crate::agent::context::Context;
-use crate::agent::notes::time_since;
+use crate::agent::notes::Timer;
 use crate::cluster::wal_retention;
 use crate::instance::server::slots;
 use crate::instance::{Session, SqlError};
@@ -52,7 +52,7 @@ fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut Slo
             Role::Standby => senders::end_all_dead(cx, session),
         }
     }
-    notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
+    notes.refused.retain(|_, since| !since.has_run(REMEMBERED));
     let used = is_used(wish, facts.version, facts.bound.is_some());
     let mut keeper = Keeper {
         instance: cx.instance(),
@@ -160,10 +160,10 @@ fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError>
 /// The cluster is asked before a slot is created: it may be missing because its node was removed. Without an answer
 /// the notes count, since a needless slot is dropped later, and WAL that is gone stays gone.
 fn surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
-    let asked = keeper.notes.nodes_asked_ms;
+    let asked = keeper.notes.nodes_asked;
     let around = keeper::refresh_surroundings(keeper, role, somebody_is_away);
     let creates = |step: &Step| matches!(step, Step::Create(_)) && !keeper::failed_lately(keeper, &step.to_string());
-    if keeper.notes.nodes_asked_ms != asked || !plan(&view_in(keeper, &around, role)).iter().any(creates) {
+    if keeper.notes.nodes_asked != asked || !plan(&view_in(keeper, &around, role)).iter().any(creates) {
         return around;
     }
     keeper::make_members_due(&mut keeper.notes);
@@ -236,7 +236,7 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
 
 /// Drops the agent's slots and resets `primary_slot_name`, when slots are not in use.
 fn remove_all(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
-    keeper.notes.nodes_asked_ms = None;
+    keeper.notes.nodes_asked = None;
     keep_name(keeper, false, Duration::ZERO, None)?;
     let steps = planned(&View { used: false, ..view(keeper, role) });
     orders::take(keeper, steps).map(drop)
@@ -274,7 +274,7 @@ fn view_in<'b>(keeper: &'b Keeper<'_>, around: &'b Surroundings, role: Role) -> 
         members: around.members.as_ref(),
         left_for: &around.left_for,
         volume: around.volume,
-        gave_up: keeper.notes.gave_up_ms.map(time_since),
+        gave_up: keeper.notes.gave_up.map(Timer::elapsed),
         ..view(keeper, role)
     }
 }

@@ -62,14 +62,14 @@ pub(crate) fn prepare_succession(cx: &Context) {
         && cx.request.notification.is_switchover()
         && progress::streams_by_title(cx.instance()) == Some(true);
     if let Some(Ok(session)) = is_due.then(|| connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK))) {
-        cx.notes.change(|notes| notes.standby_names.record_read_ms = None);
+        cx.notes.change(|notes| notes.standby_names.record_read = None);
         prepare_ahead(cx, &session);
     }
 }
 
 fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
     let present = orders::look(cx, Some(session), deadline).map_err(problem)?.setting().unwrap_or(StandbyNames::NONE);
-    let is_due = || cx.notes.take_turn(|notes| &mut notes.standby_names.record_read_ms, BETWEEN_LOOKS);
+    let is_due = || cx.notes.restart_if_due(|notes| &mut notes.standby_names.record_read, BETWEEN_LOOKS);
     if present.count == 0 || is_due() {
         let durable = safety_records::read(cx.cluster(), deadline).map_err(problem)?;
         let known = Known::of(&durable);
@@ -82,7 +82,7 @@ fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline
         let names = while_standby(wanted_setting(cx, &cx.node.name().map_err(problem)?, &known, Some(wish), &voters));
         if names.names.is_empty() && voters.len() > 1 {
             // The primary may be about to put the other standbys on record.
-            cx.notes.change(|notes| notes.standby_names.record_read_ms = None);
+            cx.notes.change(|notes| notes.standby_names.record_read = None);
         }
         if names != present {
             orders::set(cx, &names, deadline).map_err(with_cure)?;

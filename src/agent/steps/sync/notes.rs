@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::agent::steps::server::notes::Postmaster;
 use crate::ocf::Operation;
 use crate::policy::election::durable::Durable;
@@ -68,13 +68,13 @@ impl SyncNotes {
 pub(crate) struct StandbyNamesNotes {
     /// When this standby last read the record of synchronous commits.
     #[serde(rename = "asked_for_claim_ms")]
-    pub(super) record_read_ms: Option<u64>,
+    pub(super) record_read: Option<Timer>,
 }
 
 impl StandbyNamesNotes {
     pub(crate) fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Completed(Operation::Promote) | Event::ParametersChanged { .. }) {
-            self.record_read_ms = None;
+            self.record_read = None;
         }
     }
 }

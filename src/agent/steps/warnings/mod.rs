@@ -5,18 +5,18 @@ pub(crate) mod notes;
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::time_since;
+use crate::agent::notes::Timer;
 use crate::cluster::reports::warnings;
 use crate::instance::Session;
 use crate::policy::warnings::{Report, judge};
 use crate::survey::forewarning;
-use crate::sys::{Deadline, ms_since_boot, now};
+use crate::sys::{Deadline, now};
 
-/// The time between two samples, in milliseconds.
-const USUALLY_MS: u64 = 60_000;
+/// The time between two samples.
+const USUALLY: Duration = Duration::from_secs(60);
 
 /// The same while something is warned of: every other monitor of a primary.
-const SOON_MS: u64 = 3_000;
+const SOON: Duration = Duration::from_secs(3);
 
 /// The time limit for a sample, and again for publishing it. An election may be waiting for this monitor to end.
 const LIMIT: Duration = Duration::from_secs(1);
@@ -25,7 +25,7 @@ const LIMIT: Duration = Duration::from_secs(1);
 pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let mut notes = cx.notes.load().warnings;
     let is_reloaded = session.is_some_and(|session| session.loaded_at() != notes.loaded_at);
-    if ms_since_boot() < notes.due_ms && !is_reloaded {
+    if !notes.due.is_due() && !is_reloaded {
         return;
     }
     if let Some(session) = session {
@@ -48,16 +48,16 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     // What was too slow once must not slow every monitor down.
     let mut is_due_soon = report.awaits_cure() && !deadline.has_passed();
     let text = warnings::text(&report);
-    if is_news(&text, &published, notes.published_ms) {
+    if is_news(&text, &published, notes.published) {
         let deadline = time(cx);
         if warnings::publish(cx.cluster(), &text, deadline).is_ok() {
             notes.text = text;
-            notes.published_ms = Some(ms_since_boot());
+            notes.published = Some(Timer::now());
         } else {
             is_due_soon = !deadline.has_passed();
         }
     }
-    notes.due_ms = ms_since_boot() + if is_due_soon { SOON_MS } else { USUALLY_MS };
+    notes.due = Timer::after(if is_due_soon { SOON } else { USUALLY });
     cx.notes.change(|all| all.warnings = notes);
 }
 
@@ -66,10 +66,10 @@ fn time(cx: &Context) -> Deadline {
 }
 
 /// The text is read back, because a long report is cut short.
-fn is_news(text: &str, published: &Report, published_ms: Option<u64>) -> bool {
+fn is_news(text: &str, published: &Report, published_at: Option<Timer>) -> bool {
     let report = warnings::parse(text).unwrap_or_default();
-    match published_ms {
-        Some(ms) => report.supersedes(published, time_since(ms)),
+    match published_at {
+        Some(at) => report.supersedes(published, at.elapsed()),
         None => report != Report::default() || *published != Report::default(),
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
+use crate::agent::notes::{Event, Timer};
 use crate::policy::loaded_certificate::CertificateMemory;
 
 /// The last sample of what may lead to an outage.
@@ -10,25 +10,27 @@ use crate::policy::loaded_certificate::CertificateMemory;
 #[serde(default)]
 pub(crate) struct WarningNotes {
     /// When the next sample is due.
-    pub(super) due_ms: u64,
+    #[serde(rename = "due_ms")]
+    pub(super) due: Timer,
     /// When the server had read its configuration, as of the last sample.
     pub(super) loaded_at: String,
     /// The text of the attribute `-warnings`.
     pub(super) text: String,
     /// When it was written; `None` if the cluster may have lost it.
-    pub(super) published_ms: Option<u64>,
+    #[serde(rename = "published_ms")]
+    pub(super) published: Option<Timer>,
     pub(super) certificates: CertificateMemory,
 }
 
 impl WarningNotes {
     /// For a reading that has changed since the last sample.
     pub(crate) fn make_sample_due(&mut self) {
-        self.due_ms = 0;
+        self.due = Timer::DUE;
     }
 
     pub(crate) fn forget_on(&mut self, event: Event) {
         if event == Event::AttributesLost {
-            (self.published_ms, self.due_ms) = (None, 0);
+            (self.published, self.due) = (None, Timer::DUE);
         }
     }
 }
