@@ -1,5 +1,7 @@
 //! The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for administrators.
 
+use std::ffi::{OsStr, OsString};
+
 use pgbaton::ocf::{Environment, report};
 use pgbaton::operator::Invocation;
 use pgbaton::types::Failure;
@@ -19,21 +21,8 @@ fn main() {
 fn exit_code() -> i32 {
     let mut arguments = std::env::args_os().skip(1);
     let first = arguments.next().unwrap_or_default();
-    if first == "reconnect" && std::env::var_os("OCF_RESOURCE_INSTANCE").is_some() {
-        agent::reconnect(&Environment::of_this_process(), &arguments.next().unwrap_or_default().to_string_lossy());
-        sys::flush_log();
-        return 0;
-    }
-    if first == "wake-clients" && std::env::var_os("OCF_RESOURCE_INSTANCE").is_some() {
-        agent::wake_clients(&Environment::of_this_process());
-        sys::flush_log();
-        return 0;
-    }
-    if first == "pgbouncer" {
-        return operator::pgbouncer_worker() as i32;
-    }
-    if first == "upgrade-node" {
-        return operator::upgrade_worker() as i32;
+    if let Some(worker) = Worker::named(&first, &mut arguments) {
+        return worker.run();
     }
     let asks_for_help = std::env::args_os().nth(2).is_some_and(|word| word == "--help" || word == "-h");
     if first == "ocf" && !asks_for_help {
@@ -44,19 +33,59 @@ fn exit_code() -> i32 {
         return ocf(&word.to_string_lossy());
     }
     match Invocation::parse() {
-        Ok(invocation) => invocation.run(ocf, rejoin),
+        Ok(invocation) => invocation.run(ocf, |ticket| Worker::Rejoin { ticket }.run()),
         Err(exit) => exit as i32,
     }
 }
 
-/// The rejoin worker: started by the agent, as the instance's system user.
-fn rejoin(ticket: u64) -> i32 {
-    let done = agent::rejoin(&Environment::of_this_process(), ticket);
-    if let Err(failure) = &done {
-        log::error!("rejoin failed: {failure}");
+/// Every process that pgbaton starts for work that outlasts an action or a command.
+enum Worker {
+    /// Rewinds or clones the instance, or archives its WAL, as the instance's system user.
+    Rejoin { ticket: u64 },
+    /// Has a standby connect to the primary of a new timeline.
+    Reconnect { timeline: String },
+    /// Wakes the clients of the last primary.
+    WakeClients,
+    /// Resumes or reconnects PgBouncer, or runs the checkpoint before its pause.
+    Pgbouncer,
+    /// Takes a standby's step of a major upgrade.
+    UpgradeNode,
+}
+
+impl Worker {
+    /// The worker that the `first` argument names. `rejoin` is left to the parser, which has it as a hidden command.
+    fn named(first: &OsStr, rest: &mut impl Iterator<Item = OsString>) -> Option<Worker> {
+        let is_from_agent = || std::env::var_os("OCF_RESOURCE_INSTANCE").is_some();
+        match first.to_str()? {
+            "reconnect" if is_from_agent() => {
+                Some(Worker::Reconnect { timeline: rest.next().unwrap_or_default().to_string_lossy().into_owned() })
+            }
+            "wake-clients" if is_from_agent() => Some(Worker::WakeClients),
+            "pgbouncer" => Some(Worker::Pgbouncer),
+            "upgrade-node" => Some(Worker::UpgradeNode),
+            _ => None,
+        }
     }
-    sys::flush_log();
-    i32::from(done.is_err())
+
+    /// Returns the exit code.
+    fn run(self) -> i32 {
+        let environment = Environment::of_this_process();
+        let mut code = 0;
+        match self {
+            Worker::Rejoin { ticket } => {
+                if let Err(failure) = agent::rejoin(&environment, ticket) {
+                    log::error!("rejoin failed: {failure}");
+                    code = 1;
+                }
+            }
+            Worker::Reconnect { timeline } => agent::reconnect(&environment, &timeline),
+            Worker::WakeClients => agent::wake_clients(&environment),
+            Worker::Pgbouncer => return operator::pgbouncer_worker() as i32,
+            Worker::UpgradeNode => return operator::upgrade_worker() as i32,
+        }
+        sys::flush_log();
+        code
+    }
 }
 
 fn ocf(word: &str) -> i32 {

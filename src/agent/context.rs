@@ -19,7 +19,7 @@ use crate::survey::records::Records;
 use crate::survey::rejoin::Comparison;
 use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, for_terminal};
-use crate::types::{ExitCode, Failure, NodeName};
+use crate::types::{ExitCode, Failure, LogFormat, NodeName};
 
 /// What every action returns: an exit code that is not a failure, or a failure with its reason.
 pub type Outcome = Result<ExitCode, Failure>;
@@ -46,8 +46,16 @@ pub(super) struct Context {
     pub(crate) request: Request,
     pub(crate) node: Node,
     pub(crate) notes: Notebook,
-    /// Set once this action knows whether this is a standby site.
-    pub(crate) site: OnceLock<Option<StandbySite>>,
+    /// Set once this action knows which of two sites this is.
+    pub(crate) site: OnceLock<Site>,
+}
+
+/// One of two sites.
+#[derive(Debug)]
+pub(super) enum Site {
+    /// Its nodes may be promoted.
+    Active,
+    Standby(Box<StandbySite>),
 }
 
 impl Context {
@@ -76,7 +84,10 @@ impl Context {
     }
 
     pub(crate) fn standby_site(&self) -> Option<&StandbySite> {
-        self.site.get()?.as_ref()
+        match self.site.get()? {
+            Site::Standby(site) => Some(site),
+            Site::Active => None,
+        }
     }
 
     /// Whether the transition promotes this node.
@@ -138,4 +149,11 @@ pub(super) fn out_of_time(request: &Request, waits_for: &str) -> Failure {
     Failure::generic(format!(
         "not done within the action's timeout of {ms} ms: {waits_for}; raise the timeout if that is normal here"
     ))
+}
+
+/// Sets the log up for an action, or for a worker of that name.
+pub(super) fn start_log(Request { resource, parameters, .. }: &Request, action: &str) {
+    let fields = [("resource", resource.as_str()), ("action", action)];
+    let is_json = parameters.log_format() == Ok(LogFormat::Json);
+    crate::sys::start_log(&format!("pgbaton({resource})"), is_json.then_some(&fields));
 }

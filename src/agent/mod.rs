@@ -3,6 +3,7 @@
 mod context;
 mod demote;
 mod fallback;
+mod hooks;
 mod monitor;
 mod notes;
 mod notify;
@@ -12,24 +13,20 @@ mod start;
 mod steps;
 mod stop;
 mod validate;
+mod workers;
 
 use std::time::Duration;
 
-use crate::instance::process::marks;
-use crate::instance::rejoin::worker;
-use crate::instance::upgrade::marker::awaits_database;
-use crate::instance::{Instance, archive, reconnection};
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
-use crate::policy::rejoin::discard::Disposal;
 use crate::sys::Timing;
-use crate::types::{ExitCode, Failure, LogFormat, excerpt};
+use crate::types::{ExitCode, Failure, excerpt};
 pub use context::Outcome;
-use context::{Context, print, reserve};
-
-use steps::change::{parameters, requests};
-use steps::election::catch_up;
-use steps::server::rollback;
-use steps::{pgbouncer, site};
+use context::{Context, print, reserve, start_log};
+use steps::change::requests;
+use steps::pgbouncer;
+pub use workers::rejoin;
+#[doc(hidden)]
+pub use workers::{reconnect, wake_clients};
 
 /// Runs the action that Pacemaker asked for by `word`.
 ///
@@ -43,69 +40,35 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
         _ => {}
     }
     let request = Request::read(environment);
-    let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
+    let mut request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, word);
-    if action == Action::Start {
-        rollback::put_old_data_back(&request)?;
-    }
-    let cx = Context::new(with_clone_after_upgrade(request, action));
+    hooks::prepare(&mut request, action)?;
+    let mut cx = Context::new(request);
     let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
-    let act_and_publish = || {
-        let outcome = pgbouncer::around(&cx, action, || act(action, &cx));
-        if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
-            publish_mandate(&cx);
-        }
-        outcome
-    };
-    let is_recurring = action == Action::Monitor && !cx.request.meta.probe;
-    let outcome = if is_recurring { cx.notes.without_repeated_warnings(act_and_publish) } else { act_and_publish() };
+    hooks::before(&cx, action);
+    let outcome = act(&mut cx, action);
+    hooks::after(&cx, action);
     timing.end(|| format!("{outcome:?}"));
     outcome
 }
 
-/// A directory that a major upgrade has left empty is filled once, whatever `rejoin` says.
-fn with_clone_after_upgrade(mut request: Request, action: Action) -> Request {
-    if matches!(action, Action::Start | Action::Monitor) && awaits_database(request.parameters.data_directory()) {
-        request.parameters.allow_clone();
-    }
-    request
-}
-
-/// Lets `pgbaton health` know the server that has been promoted, adopted or restarted as the primary.
-fn publish_mandate(Context { notes, request, .. }: &Context) {
-    if let Some(Err(error)) =
-        notes.load().origin.promoted_server().map(|server| marks::publish_promoted(&request.resource, server))
-    {
-        log::warn!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary");
-    }
-}
-
-fn act(action: Action, cx: &Context) -> Outcome {
-    if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
-        catch_up::restore_interrupted(cx);
-    }
-    let is_recurring = action == Action::Monitor && !cx.request.meta.probe;
-    if is_recurring || action == Action::ReloadAgent {
-        parameters::notice_change(cx);
-    } else if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
-        requests::pass_over(cx);
-    }
-    if is_recurring || matches!(action, Action::Start | Action::ReloadAgent) {
-        site::adoption::look_and_adopt(cx);
-    }
+fn act(cx: &mut Context, action: Action) -> Outcome {
     match action {
-        Action::Start => match start::run(cx) {
-            Err(_) if cx.request.in_cluster() && requests::clone_instead_of_failing(cx) => Ok(ExitCode::Success),
-            outcome => outcome,
-        },
-        // Only a standby obeys in a monitor, and that may have taken all its time.
-        Action::Monitor if is_recurring && requests::obey(cx) => Ok(ExitCode::Success),
-        Action::ReloadAgent => reload::run(cx),
+        Action::Start => {
+            let outcome = start::run(cx);
+            let is_being_cloned = outcome.is_err() && cx.request.in_cluster() && requests::clone_instead_of_failing(cx);
+            if is_being_cloned { Ok(ExitCode::Success) } else { outcome }
+        }
         Action::Stop => stop::run(cx),
-        Action::Monitor => monitor::run(cx),
-        Action::Promote => promote::run(cx),
+        Action::Monitor => {
+            // Only a standby obeys in a monitor, and its restart or clone may have taken all the time.
+            let has_obeyed = !cx.request.meta.probe && requests::obey(cx);
+            if has_obeyed { Ok(ExitCode::Success) } else { monitor::run(cx) }
+        }
+        Action::Promote => pgbouncer::reconnect_after(cx, promote::run),
         Action::Demote => demote::run(cx),
         Action::Notify => notify::run(cx),
+        Action::ReloadAgent => reload::run(cx),
         Action::ValidateAll => validate::run(cx),
         Action::MetaData | Action::Methods => Ok(ExitCode::Success),
     }
@@ -116,49 +79,6 @@ fn act(action: Action, cx: &Context) -> Outcome {
 pub fn patience(environment: &Environment) -> Duration {
     let timeout = Meta::read(environment).timeout;
     timeout.saturating_sub(reserve(timeout) / 4).max(Duration::from_secs(1))
-}
-
-/// Runs the rewind or clone described by the marker, or has the WAL that is set aside archived. This is the worker, a separate process.
-///
-/// # Errors
-/// When the rejoin does not complete.
-pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
-    let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
-    start_log(&request, "rejoin");
-    if let Some(orders) = environment.get(archive::worker::ORDERS) {
-        archive::worker::work(&Instance::new(&request.parameters, &request.resource), orders);
-        return Ok(());
-    }
-    let discards = environment.get(worker::DISCARD) == Some(ticket.to_string().as_str());
-    let wish = if discards { Disposal::Discard } else { Disposal::KeepAside };
-    worker::work_with(&request.parameters, &request.resource, ticket, wish)
-}
-
-/// Has a standby connect to the primary of this new timeline. This is a separate process, which a notification starts.
-#[doc(hidden)]
-pub fn reconnect(environment: &Environment, timeline: &str) {
-    let (Ok(request), Ok(timeline)) = (Request::read(environment), timeline.parse()) else { return };
-    start_log(&request, "reconnect");
-    let instance = Instance::new(&request.parameters, &request.resource);
-    if let Err(error) = reconnection::work(&instance, timeline) {
-        log::info!("leaving it to the server to connect to the new primary: {error}");
-    }
-}
-
-/// Wakes the clients of the last primary. This is a separate process, which a promotion starts.
-#[doc(hidden)]
-pub fn wake_clients(environment: &Environment) {
-    let Ok(request) = Request::read(environment) else { return };
-    start_log(&request, "wake-clients");
-    if let Err(failure) = steps::clients::waking::work(&Context::new(request)) {
-        log::warn!("{failure}; clients of the last primary may wait until their own timeouts");
-    }
-}
-
-fn start_log(Request { resource, parameters, .. }: &Request, action: &str) {
-    let fields = [("resource", resource.as_str()), ("action", action)];
-    let is_json = parameters.log_format() == Ok(LogFormat::Json);
-    crate::sys::start_log(&format!("pgbaton({resource})"), is_json.then_some(&fields));
 }
 
 fn unknown_action(word: &str) -> Failure {

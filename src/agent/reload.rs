@@ -21,7 +21,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     requests::obey(cx);
     let found = observe::observe(cx.instance(), cx.deadline().at_most(ONE_LOOK));
     if matches!(found.state, State::Running(_) | State::Restricted { .. }) {
-        configuration::look_after(cx, found.session.as_ref());
+        configuration::apply_and_publish(cx, found.session.as_ref());
     }
     if let (State::Running(Role::Primary), Some(session)) = (&found.state, &found.session) {
         origin::settle_and_warn(cx, session);

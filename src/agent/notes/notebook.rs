@@ -107,17 +107,19 @@ impl Notebook {
         is_due
     }
 
-    /// Runs a monitor, whose warnings are logged when they begin to apply and when they end.
-    pub(crate) fn without_repeated_warnings<T>(&self, monitor: impl FnOnce() -> T) -> T {
+    /// Before a monitor, whose warnings are logged only when they begin to apply and when they end.
+    pub(crate) fn omit_known_warnings(&self) {
         repeats::omit_warnings(self.load().logged.known_warnings());
-        let outcome = monitor();
+    }
+
+    /// After that monitor.
+    pub(crate) fn note_warnings(&self) {
         let seen = repeats::take_warnings();
         self.change(|notes| {
             for ended in notes.logged.take_in(seen, ms_since_boot()) {
                 log::info!("this warning has ended, after {} monitors: {}", ended.monitors, ended.text);
             }
         });
-        outcome
     }
 
     fn write(&self, notes: &Notes) -> io::Result<()> {

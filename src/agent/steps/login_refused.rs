@@ -16,16 +16,10 @@ use crate::instance::process::progress;
 use crate::policy::condition::Condition;
 use crate::policy::election::scores::Connected;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::{Failure, NodeName, Role, Score, SenderState};
+use crate::types::{Failure, NodeName, Score, SenderState};
 
-/// The upkeep of a recurring monitor for an instance that is alive but cannot be queried.
-pub(crate) fn look_after(cx: &Context, role: Role) -> Option<Condition> {
-    if role == Role::Primary {
-        if let Err(failure) = publish_alive(cx, cx.deadline().at_most(TIME)) {
-            log::warn!("cannot publish that this primary is alive but unable to see its standbys: {failure}");
-        }
-        return None;
-    }
+/// For a standby: disqualifies it if the primary has gone on without it, and stands for election if there is none.
+pub(crate) fn track_stream_and_stand(cx: &Context) -> Option<Condition> {
     let streams = progress::streams_by_title(cx.instance());
     exclusion::track_stream_or_disqualify(cx, streams);
     // No other node gives it a score: its primary, if there was one, may refuse the agent's login too.
@@ -34,8 +28,13 @@ pub(crate) fn look_after(cx: &Context, role: Role) -> Option<Condition> {
     why_not.map(Condition::not_to_be_promoted)
 }
 
-/// Publishes that this primary is alive and disqualifies absent nodes, provided that the agent promoted this
-/// server.
+/// Publishes that this primary is alive and disqualifies absent nodes, provided that the agent promoted this server.
+pub(crate) fn publish_heartbeat(cx: &Context) {
+    if let Err(failure) = publish_alive(cx, cx.deadline().at_most(TIME)) {
+        log::warn!("cannot publish that this primary is alive but unable to see its standbys: {failure}");
+    }
+}
+
 fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
     let before = cx.notes.load();

@@ -26,7 +26,7 @@ pub(crate) fn note_if_by_hand(cx: &Context) -> Result<(), Failure> {
 }
 
 /// For a monitor: finds out how far the instance has to catch up, and removes the note once it has.
-pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
+pub(crate) fn track_catch_up(cx: &Context, role: Role, session: Option<&Session>) {
     let instance = cx.instance();
     if !restored::is_noted(instance) {
         return;

@@ -17,13 +17,13 @@ use crate::sys::Deadline;
 use crate::types::Role;
 
 /// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
-pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
+pub(crate) fn check_and_repair(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
     let (health, course) = remedy::health::track(cx, session, &following);
     let streams = following.streams && !following.from_itself && course != Course::Abandoned;
     if streams {
-        archive::look_after_standby(cx, session, &following);
+        archive::retain_and_offer(cx, session, &following);
     }
     let mut condition = condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, course);
     if overrides::runs_without_archive(cx) {
@@ -63,7 +63,7 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
 }
 
 /// The part of that which needs no login.
-pub(crate) fn look_after_restricted(cx: &Context) {
+pub(crate) fn check_without_login(cx: &Context) {
     if progress::streams_by_title(cx.instance()) == Some(true) {
         forget_what_is_past(cx);
     }

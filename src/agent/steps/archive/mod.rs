@@ -20,16 +20,16 @@ use crate::types::Failure;
 const TIME: Duration = Duration::from_secs(4);
 
 /// Takes over what the last primary has not archived, and publishes what the archive has. It fails no monitor.
-pub(crate) fn look_after_primary(cx: &Context, session: &Session) {
-    look_after(cx, session, primary::look_after);
+pub(crate) fn take_over_and_publish(cx: &Context, session: &Session, every: Duration) {
+    run_round(cx, session, |round| primary::take_over_and_publish(round, every));
 }
 
 /// For a standby that streams: notes what the archive has, and offers what it lacks. It fails no monitor.
-pub(crate) fn look_after_standby(cx: &Context, session: &Session, following: &Following) {
-    look_after(cx, session, |round| standby::look_after(round, following));
+pub(crate) fn retain_and_offer(cx: &Context, session: &Session, following: &Following) {
+    run_round(cx, session, |round| standby::retain_and_offer(round, following));
 }
 
-fn look_after(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>) -> Result<(), Failure>) {
+fn run_round(cx: &Context, session: &Session, work: impl FnOnce(&mut Round<'_>) -> Result<(), Failure>) {
     let before = cx.notes.load().archiving;
     let deadline = cx.deadline().at_most(TIME.min(cx.deadline().remaining() / 3));
     let mut round = Round { cx, session, notes: before.clone(), deadline };

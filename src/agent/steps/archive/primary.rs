@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use super::round::{BETWEEN_ROUNDS, Round};
+use super::round::Round;
 use crate::agent::notes::Timer;
 use crate::cluster::{archive, members};
 use crate::instance::archive::status::{self, Wal};
@@ -24,13 +24,13 @@ use crate::types::{Failure, History, Lsn, NodeName, Position};
 /// Reading the standbys' offers runs a program, and a healthy cluster has none.
 const BETWEEN_OFFERS: Duration = Duration::from_secs(30);
 
-pub(super) fn look_after(round: &mut Round<'_>) -> Result<(), Failure> {
+pub(super) fn take_over_and_publish(round: &mut Round<'_>, every: Duration) -> Result<(), Failure> {
     let Some(own) = round.cx.notes.load().published.timeline() else { return Ok(()) };
     let is_new = round.notes.inherited_on != Some(own);
     if !is_new && !round.notes.due.is_due() {
         return Ok(());
     }
-    round.notes.due = Timer::after(BETWEEN_ROUNDS);
+    round.notes.due = Timer::after(every);
     let history = timelines::lineage_of(round.cx.instance(), own).map_err(Failure::of)?;
     if is_new || round.notes.published_extent.is_none() {
         take_over(round, &history, is_new)?;

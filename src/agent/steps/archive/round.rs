@@ -19,9 +19,6 @@ use crate::policy::archive::refusal::Unsent;
 use crate::sys::Deadline;
 use crate::types::{Failure, Timeline};
 
-/// The time between two rounds. An older extent means more duplicates after a failover, never a gap.
-pub(crate) const BETWEEN_ROUNDS: Duration = Duration::from_secs(10);
-
 /// The time between two workers, as between two attempts of the archiver (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
 const BETWEEN_WORKERS: Duration = Duration::from_secs(60);
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::round::{BETWEEN_ROUNDS, Round};
+use super::round::Round;
 use crate::agent::notes::Timer;
 use crate::cluster::archive;
 use crate::instance::Following;
@@ -18,6 +18,9 @@ use crate::policy::archive::readings::ArchiveReadings;
 use crate::policy::archive::retention::{affordable, to_offer};
 use crate::types::{Failure, History, Lsn, Timeline};
 
+/// The time between two rounds. An older extent means more duplicates after a failover, never a gap.
+const BETWEEN_ROUNDS: Duration = Duration::from_secs(10);
+
 /// After this time without a published extent, the primary is taken to have none: it is at the other site, archives
 /// nothing, or runs 0.3.0 or earlier.
 const UNPUBLISHED: Duration = Duration::from_secs(120);
@@ -32,7 +35,7 @@ enum Published {
     Nothing,
 }
 
-pub(super) fn look_after(round: &mut Round<'_>, following: &Following) -> Result<(), Failure> {
+pub(super) fn retain_and_offer(round: &mut Round<'_>, following: &Following) -> Result<(), Failure> {
     if round.notes.inherited_on.take().is_some() {
         round.notes.readings = ArchiveReadings::default();
         round.notes.offering.clear();

@@ -14,14 +14,14 @@ use crate::types::{About, SharedSettings};
 
 /// For a running server. This costs nothing until a parameter changes or the server reads its files again. It works
 /// without a session too, so that a setting that locks the agent out can be taken back.
-pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
+pub(crate) fn apply_and_publish(cx: &Context, session: Option<&Session>) {
     // A repair may have stopped the server, and handed its directory to a worker.
     if processes::postmaster(cx.instance()).is_none() {
         return;
     }
     let reloaded = session.and_then(|session| keep_size::maintain(cx, session));
     let session = reloaded.as_ref().or(session);
-    hba::look_after(cx, session);
+    hba::apply(cx, session);
     let notes = cx.notes.load();
     let loaded_at = session.map_or("", Session::loaded_at);
     let is_described = notes.configuration.loaded_at.as_deref() == Some(loaded_at);

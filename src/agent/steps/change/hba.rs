@@ -21,7 +21,7 @@ use crate::types::{HbaReport, SharedHba, stable_hash};
 const RETRY: Duration = Duration::from_secs(60);
 
 /// For a running server. This costs one system call until the parameter or the file changes.
-pub(super) fn look_after(cx: &Context, session: Option<&Session>) {
+pub(super) fn apply(cx: &Context, session: Option<&Session>) {
     let (noted, parameter) = (cx.notes.load().hba, stable_hash(&cx.request.parameters.hba));
     let reported = HbaReport::parse(&noted.report).filter(|report| report.parameter == parameter);
     let is_due = noted.due.is_some_and(Timer::is_due);

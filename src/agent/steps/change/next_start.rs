@@ -14,23 +14,21 @@ use crate::survey::next_start::examine_all;
 use crate::survey::node::ONE_LOOK;
 use crate::types::stable_hash;
 
-/// How often the server is asked whether its files have changed: by each monitor of a standby.
-const ASKED: Duration = Duration::from_secs(9);
-
 /// How long to wait after an examination that has run out of time.
 const AFTER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often the files are examined all the same: nodes come and go, and their names may get other addresses.
 const BETWEEN_EXAMINATIONS: Duration = Duration::from_secs(600);
 
-/// The examination runs a dozen programs, so it is repeated only after a change.
-pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
+/// Asks the server `every` so often whether its files have changed. The examination runs a dozen programs, so it is
+/// repeated only after a change.
+pub(crate) fn examine(cx: &Context, session: Option<&Session>, every: Duration) {
     let (all, now) = (cx.notes.load(), Timer::now());
     let mut notes = all.next_start;
     if !notes.question_due.is_due() {
         return;
     }
-    notes.question_due = now.plus(ASKED);
+    notes.question_due = now.plus(every);
     let deadline = cx.deadline().at_most((2 * ONE_LOOK).min(cx.deadline().remaining() / 4));
     let watched = [names(), vec![LIBRARY_PATH]].concat();
     // Where the agent may not see the files' settings, a reload is the sign of a change.

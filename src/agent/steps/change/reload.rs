@@ -25,7 +25,7 @@ pub(super) fn run(cx: &Context) -> Reply {
     }
     let session = connect::connect(instance, cx.deadline().at_most(ONE_LOOK)).ok();
     // A shared file that was edited by hand is put right before the server can read it.
-    configuration::look_after(cx, session.as_ref());
+    configuration::apply_and_publish(cx, session.as_ref());
     // A monitor that obeys has its own work to do afterwards.
     let deadline = cx.deadline().at_most(cx.deadline().remaining() / 2);
     if let Err(why) = check(instance, session.as_ref(), deadline) {
@@ -34,7 +34,7 @@ pub(super) fn run(cx: &Context) -> Reply {
     processes::reload(instance);
     // The postmaster reloads before it accepts the next connection. So the reply comes with what now waits for a restart.
     let renewed = connect::connect(instance, cx.deadline().at_most(ONE_LOOK));
-    configuration::look_after(cx, renewed.as_ref().ok());
+    configuration::apply_and_publish(cx, renewed.as_ref().ok());
     match renewed {
         Err(error) if session.is_some() => {
             Reply::Failed(format!("the server has reloaded, and the agent cannot log in any more: {error}"))

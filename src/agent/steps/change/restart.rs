@@ -38,7 +38,10 @@ pub(super) fn run(cx: &Context, role: Role) -> Reply {
     if let Err(failure) = restarted {
         return Reply::Failed(failure.to_string());
     }
-    configuration::look_after(cx, connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok().as_ref());
+    configuration::apply_and_publish(
+        cx,
+        connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok().as_ref(),
+    );
     cx.notes.load().configuration.unstartable.map_or(Reply::Done, |(_, why)| Reply::Failed(why))
 }
 

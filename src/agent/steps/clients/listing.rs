@@ -13,10 +13,7 @@ use crate::instance::server::clients;
 use crate::instance::{Session, address};
 use crate::policy::connections::Connections;
 use crate::sys::Deadline;
-use crate::types::{Role, stable_hash};
-
-/// With a monitor every 2 s, every connection that is 10 s old is listed.
-const BETWEEN_LISTS: Duration = Duration::from_secs(5);
+use crate::types::stable_hash;
 
 /// Younger connections are not listed. Each change of the list is a line in every node's log, and those of clients that
 /// connect for each request have ended long before a failover.
@@ -28,17 +25,21 @@ const BETWEEN_QUERIES: Duration = Duration::from_secs(60);
 /// The first monitor of a new primary runs beside the start of its addresses.
 const AFTER_PROMOTION: Duration = Duration::from_millis(1_500);
 
-/// The last step of a monitor.
-pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
+pub(crate) fn send_to_standbys(cx: &Context, session: Option<&Session>, every: Duration) {
+    send(cx, |noted, deadline| give_to_standbys(cx, session, every, noted, deadline));
+}
+
+pub(crate) fn send_to_primary(cx: &Context) {
+    send(cx, |noted, deadline| give_to_primary(cx, noted, deadline));
+}
+
+fn send(cx: &Context, give: impl FnOnce(&mut ClientNotes, Deadline) -> Result<(), ClusterError>) {
     if cx.request.parameters.wake_clients() == Ok(false) {
         return;
     }
     let deadline = cx.deadline().at_most((cx.deadline().remaining() / 2).min(Duration::from_secs(2)));
     let mut noted = cx.notes.load().clients;
-    let result = match role {
-        Role::Primary => give_to_standbys(cx, session, &mut noted, deadline),
-        Role::Standby => give_to_primary(cx, &mut noted, deadline),
-    };
+    let result = give(&mut noted, deadline);
     // Also after an error, or each monitor would wait for the slow tool again.
     cx.notes.change(|notes| notes.clients = noted);
     if let Err(error) = result {
@@ -54,6 +55,7 @@ pub(crate) fn after_promotion(cx: &Context) {
 fn give_to_standbys(
     cx: &Context,
     session: Option<&Session>,
+    every: Duration,
     noted: &mut ClientNotes,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
@@ -61,7 +63,7 @@ fn give_to_standbys(
         return Ok(());
     }
     let now = Timer::now();
-    noted.list_due = now.plus(BETWEEN_LISTS);
+    noted.list_due = now.plus(every);
     let mut established = established(cx, deadline);
     if established.is_empty() {
         return Ok(());

@@ -101,6 +101,11 @@ pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
     }
 }
 
+/// [`note_here`] for the timeline that this primary has published.
+pub(crate) fn note_here_as_primary(cx: &Context) {
+    note_here(cx, Role::Primary, cx.notes.load().published.timeline());
+}
+
 /// Lets a candidate that an election excluded stand again at its next monitor. The objection may be gone; if not,
 /// the next election raises it again.
 pub(crate) fn stand_again(cx: &Context) {

@@ -2,6 +2,7 @@
 
 pub(crate) mod candidacy;
 pub(crate) mod catch_up;
+pub(crate) mod conclusion;
 pub(crate) mod confirmation;
 pub(crate) mod exclusion;
 pub(crate) mod final_position;

@@ -58,10 +58,6 @@ impl ElectionNotes {
         self.reserved_timeline.map(Timeline)
     }
 
-    pub(crate) fn note_reserved(&mut self, timeline: Option<Timeline>) {
-        self.reserved_timeline = timeline.map(|timeline| timeline.0);
-    }
-
     /// Forgets the undecided election, which is decided or over.
     pub(crate) fn forget(&mut self) {
         (self.undecided_since_ms, self.undecided_seen_ms) = (None, None);

@@ -27,10 +27,7 @@ const SETTLE: Duration = Duration::from_secs(3);
 /// The minimum interval between queries to the cluster by a standby that is not streaming.
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(10);
 
-/// The same for one that streams. Its upstream may be a former primary, if a notification has gone wrong.
-const BETWEEN_CHECKS: Duration = Duration::from_secs(60);
-
-/// What is wrong, and the cure.
+/// What is wrong, and what to do.
 pub(super) type Problem = String;
 
 /// The command line overrides every configuration file.
@@ -81,8 +78,9 @@ fn name_itself(cx: &Context, session: &Session, deadline: Deadline) -> Result<()
     Ok(())
 }
 
-/// Retargets a standby that is not streaming. One that streams is checked after a problem, and once a minute.
-pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
+/// Retargets a standby that is not streaming. One that streams is checked after a problem, and `every` so often: its
+/// upstream may be a former primary, if a notification has gone wrong.
+pub(crate) fn correct_upstream(cx: &Context, session: &Session, every: Duration) {
     if !follows_promoted(cx) {
         return;
     }
@@ -92,7 +90,7 @@ pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
     let notes = cx.notes.load();
     let is_in_doubt = notes.follow.follows_candidate || notes.follow.problem.is_some();
     let interval = match streams {
-        Ok(true) if !is_in_doubt => BETWEEN_CHECKS,
+        Ok(true) if !is_in_doubt => every,
         Ok(_) => BETWEEN_QUESTIONS,
         Err(problem) => return note_problem(cx, Err(problem)),
     };

@@ -7,7 +7,7 @@ use crate::agent::context::Context;
 use crate::agent::steps::reachability;
 use crate::agent::steps::slots::keep_size;
 use crate::cluster::{members, scores};
-use crate::instance::process::progress;
+use crate::instance::process::{processes, progress};
 use crate::instance::server::{connect, observe, standbys};
 use crate::instance::{Session, SqlError};
 use crate::policy::election::origin::Origin;
@@ -79,6 +79,12 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
         }
     }
     next
+}
+
+/// Whether this node is to be demoted, and its server is gone.
+pub(crate) fn has_crashed(cx: &Context) -> bool {
+    let is_demoted = cx.node.name().is_ok_and(|own| cx.request.notification.demote.contains(&own));
+    is_demoted && processes::postmaster(cx.instance()).is_none()
 }
 
 /// A changed score makes Pacemaker plan again before it demotes this primary.

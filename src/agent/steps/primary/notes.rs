@@ -291,14 +291,6 @@ pub(crate) struct HistoryNotes {
 }
 
 impl HistoryNotes {
-    /// Notes a primary that this instance has run beside, which tells a failover from a cold start.
-    pub(crate) fn note_seen_promoted(&mut self, node: &NodeName) {
-        let name = node.to_string();
-        if !self.seen_promoted.contains(&name) {
-            self.seen_promoted.push(name);
-        }
-    }
-
     pub(crate) fn forget_on(&mut self, event: Event) {
         if event == Event::SteppedDown {
             (self.promoted_at_ms, self.handover_to, self.awaits_address_since) = (None, None, None);

@@ -11,7 +11,7 @@ use crate::agent::steps::election::lineage;
 use crate::cluster::{ClusterError, record};
 use crate::instance::Session;
 use crate::instance::files::promise;
-use crate::instance::process::progress;
+use crate::instance::process::{marks, progress};
 use crate::instance::server::standbys;
 use crate::policy::condition::Condition;
 use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, writes_beside};
@@ -122,7 +122,7 @@ pub(crate) fn settle_and_warn(cx: &Context, session: &Session) -> Option<Conditi
     Some(Condition::new(Role::Primary, Activity::PromotedByHand, Some(why)))
 }
 
-/// The message for an instance that was promoted or started manually, with the cure.
+/// The message for an instance that was promoted or started manually, with what to do.
 pub(crate) fn by_hand_in_words(cx: &Context) -> String {
     let node = cx.node.name().map_or_else(|_| "NODE".to_owned(), |own| own.to_string());
     format!(
@@ -130,4 +130,12 @@ pub(crate) fn by_hand_in_words(cx: &Context) -> String {
          sets no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; to \
          keep it instead, if no other node is the primary, run: pgbaton accept-loss {node}"
     )
+}
+
+/// Lets `pgbaton health` know the server that is the cluster's primary.
+pub(crate) fn tell_health_checks(cx: &Context) {
+    let Some(server) = cx.notes.load().origin.promoted_server else { return };
+    if let Err(error) = marks::publish_promoted(&cx.request.resource, server) {
+        log::warn!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary");
+    }
 }

@@ -3,10 +3,12 @@
 
 use std::time::Duration;
 
+use super::notes::HistoryNotes;
 use crate::agent::context::Context;
 use crate::agent::notes::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{ClusterError, promotion_history};
+use crate::ocf::Operation;
 use crate::policy::succession::{Facts, entry, prolonged};
 use crate::sys::{Deadline, now};
 use crate::types::{NodeName, Promotion, Record, Timeline};
@@ -16,6 +18,18 @@ const BRIEFLY: Duration = Duration::from_secs(1);
 
 /// An address that has not started by then is stopped for another reason.
 const ADDRESS: Duration = Duration::from_secs(300);
+
+/// After an operation: notes the primaries that this instance has run beside, which tells a failover from a cold start.
+pub(crate) fn note_primaries(cx: &Context, done: Operation, notes: &mut HistoryNotes) {
+    let planned = &cx.request.notification;
+    let has_new_one = done == Operation::Promote && !cx.is_candidate();
+    let new = if has_new_one { &planned.promote[..] } else { &[] };
+    for node in planned.promoted.iter().chain(new).map(ToString::to_string) {
+        if !notes.seen_promoted.contains(&node) {
+            notes.seen_promoted.push(node);
+        }
+    }
+}
 
 /// Tells the successor that this primary has served until now.
 pub(crate) fn announce_handover(cx: &Context, successor: &NodeName) {

@@ -19,17 +19,14 @@ use crate::policy::reachability::Unreached;
 use crate::sys::{Deadline, concurrently, each_concurrently};
 use crate::types::{Conninfo, NodeName, Role};
 
-/// How often the ports are tried: by each monitor of a standby.
-const TRIED: Duration = Duration::from_secs(9);
-
 /// How long a successor that was turned down stays without a score in any case, so that its switchover is taken back.
 const TURNED_DOWN: Duration = Duration::from_secs(20);
 
 /// How long after a vote the post-promote notification is usually due.
 const PROMOTION_MS: u64 = 30_000;
 
-/// A step of each monitor.
-pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
+/// A primary tries its standbys, and a standby its upstream. A new role makes that due at once.
+pub(crate) fn try_ports(cx: &Context, role: Role, session: Option<&Session>, every: Duration) {
     let (before, now) = (cx.notes.load().reachability, Timer::now());
     let is_primary = role == Role::Primary;
     let is_due = before.due.is_due() || before.is_primary != is_primary;
@@ -41,7 +38,7 @@ pub(crate) fn look_after(cx: &Context, role: Role, session: Option<&Session>) {
         Some(session) => try_upstream(cx, session, &before),
         None => None,
     };
-    publish(cx, ReachabilityNotes { due: now.plus(TRIED), is_primary, ..found.unwrap_or_default() });
+    publish(cx, ReachabilityNotes { due: now.plus(every), is_primary, ..found.unwrap_or_default() });
 }
 
 /// The standbys that this primary gives no promotion score.

@@ -47,7 +47,7 @@ pub(super) fn repair(cx: &Context, trouble: &Trouble, primary: &Record, old: Opt
 /// The instance's files may suggest a rewind that an attempt with this same primary has found to be impossible.
 fn with_findings_of(cx: &Context, failed_attempt: Option<&Plan>, trouble: &Trouble, primary: &Record) -> Trouble {
     let Some(hopeless) = failed_attempt.and_then(|old| old.hopeless_with(primary)) else { return trouble.clone() };
-    // The finding lasts as long as the marker does, so the cure has to say how to get rid of that.
+    // The finding lasts as long as the marker does, so the message has to say how to get rid of that.
     let data = cx.instance().data_directory().display();
     after_attempt(trouble, Some(format!("{hopeless} (once that is fixed, retry with 'pgbaton abandon {data}')")))
 }

@@ -1,5 +1,15 @@
-//! A standby that does not follow: [`facts`] gathers what is known, [`decide`] picks the remedy, and [`restart`] is the
-//! only place where the agent restarts a standby of its own accord.
+//! A standby that does not follow, and when it is restarted.
+//!
+//! A monitor comes here when [`health`] finds replay stalled, when the stream is lost, or while the server is in
+//! recovery. So does the post-promote notification of a failover. Then [`facts`] gathers what is known, and [`decide`]
+//! picks the remedy: the table of causes is in [`crate::policy::remedy`]. [`restart`] has the conditions that every
+//! restart must meet.
+//!
+//! Elsewhere a standby is restarted only
+//!
+//! - on an administrator's request, in `change::restart`;
+//! - with other options, during its own start or promotion, in `server::relaunch`;
+//! - by Pacemaker, after a failed monitor: see `server::liveness`, and `monitor` for a recovery that is stuck.
 
 mod facts;
 pub(crate) mod health;
@@ -63,8 +73,19 @@ pub(crate) fn for_rejoined_server(cx: &Context, done: &Plan) -> Result<Option<Co
     Ok(candidacy::stand_if(cx, &|| has_replayed(&vote)).map(Condition::not_to_be_promoted))
 }
 
-/// For every standby after a failover, before the virtual address starts.
-pub(crate) fn after_failover(cx: &Context, primary: &NodeName, timeline: Timeline) -> Result<(), Failure> {
+/// For every standby in the post-promote notification, before the virtual address starts. `timeline` is the new one.
+pub(crate) fn after_failover(cx: &Context, timeline: Timeline) {
+    let [primary] = &cx.request.notification.promote[..] else { return };
+    // A primary that is demoted and stays has sent whole records.
+    if cx.request.notification.is_switchover() {
+        return;
+    }
+    if let Err(failure) = for_new_primary(cx, primary, timeline) {
+        log::warn!("this standby may be slow to follow {primary}: {failure}");
+    }
+}
+
+fn for_new_primary(cx: &Context, primary: &NodeName, timeline: Timeline) -> Result<(), Failure> {
     let Some((found, session)) = facts::after_failover(cx, primary, timeline)? else { return Ok(()) };
     apply(cx, found, Some(&session), None).map(drop)
 }

@@ -39,8 +39,8 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(60);
 const BETWEEN_REMOVALS: Duration = Duration::from_secs(60);
 
 /// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
-pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> Option<Condition> {
-    let refused = found.map(|(_, why)| why.to_owned());
+pub(crate) fn note_login_refused(cx: &Context, role: Role, refusal: Option<&str>) -> Option<Condition> {
+    let refused = refusal.map(str::to_owned);
     let mut is_new = false;
     cx.notes.change(|notes| {
         if refused.is_none() && notes.report.login_refused.is_some() {
@@ -49,7 +49,7 @@ pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> O
         is_new = refused.is_some() && notes.report.login_refused != refused;
         notes.report.login_refused = refused;
     });
-    let (role, why) = found?;
+    let why = refusal?;
     if is_new {
         log::warn!(target: NEWS, "the server is alive and refuses the agent: {why}; it is a {role} by its files");
     }

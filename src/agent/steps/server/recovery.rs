@@ -38,7 +38,7 @@ pub(crate) fn note_recovery(cx: &Context) {
 }
 
 /// Notes that the server has answered after a recovery that a start did not wait for.
-pub(crate) fn recovered(cx: &Context) {
+pub(crate) fn note_end(cx: &Context) {
     if cx.notes.load().server.recovery.is_none() {
         return;
     }

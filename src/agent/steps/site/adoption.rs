@@ -3,7 +3,7 @@
 //! Every node does that, since a site that is empty or has diverged has no standby leader. A grant cannot overtake it:
 //! the election needs this node's vote, and Pacemaker runs one action of a resource at a time.
 
-use crate::agent::context::Context;
+use crate::agent::context::{Context, Site};
 use crate::agent::steps::primary::second_promotion;
 use crate::cluster::{self, ClusterError};
 use crate::policy::site::adoption::Step;
@@ -17,7 +17,7 @@ pub(crate) fn look_and_adopt(cx: &Context) {
     }
     let mut found = match site::standby_site(&cx.node) {
         Ok(found) => found,
-        Err(unknown) => return log_once(cx, Some(unknown.to_string())),
+        Err(unknown) => return note_problem(cx, Some(unknown.to_string())),
     };
     if let Some(site) = &found {
         let verdict = site.other.as_ref().map(|(_, verdict)| verdict);
@@ -29,9 +29,9 @@ pub(crate) fn look_and_adopt(cx: &Context) {
         (_, Ok((_, verdict))) => verdict.as_ref().err().map(ToString::to_string),
     });
     if found.is_some() {
-        log_once(cx, problem);
+        note_problem(cx, problem);
     }
-    cx.site.get_or_init(|| found);
+    cx.site.get_or_init(|| found.map_or(Site::Active, |site| Site::Standby(Box::new(site))));
 }
 
 fn adopt(cx: &Context, site: &mut StandbySite) -> Result<(), ClusterError> {
@@ -49,7 +49,7 @@ fn adopt(cx: &Context, site: &mut StandbySite) -> Result<(), ClusterError> {
 }
 
 /// Logs a problem until its cause changes or goes away. The details after the colon vary with each attempt.
-pub(super) fn log_once(cx: &Context, problem: Option<String>) {
+pub(super) fn note_problem(cx: &Context, problem: Option<String>) {
     let cause = problem.as_deref().and_then(|text| text.split(':').next()).map(str::to_owned);
     if let Some(problem) = problem.filter(|_| cx.notes.load().site.logged != cause) {
         log::warn!("{problem}");

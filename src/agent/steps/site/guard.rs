@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::adoption::log_once;
+use super::adoption::note_problem;
 use crate::agent::context::Context;
 use crate::cluster;
 use crate::policy::condition::Condition;
@@ -17,8 +17,6 @@ use crate::types::{Failure, Role, Timeline};
 
 /// How long a promotion waits for the other site. One that is cut off adds this to every failover.
 const GLANCE: Duration = Duration::from_secs(1);
-/// How often a primary asks whether the other site takes writes too.
-const BETWEEN_QUESTIONS: Duration = Duration::from_secs(60);
 
 /// The kind of promotion that this site may make.
 #[derive(Clone, Copy, Debug)]
@@ -96,7 +94,7 @@ fn refuse_or_give_way(cx: &Context, reading: &Reading, patience: Duration) -> Op
         Ok(None) => return None,
         // The loss of the other site is what an activation is for, so its silence refuses nothing.
         Err(unknown) => {
-            log_once(cx, Some(unknown.to_string()));
+            note_problem(cx, Some(unknown.to_string()));
             return None;
         }
     };
@@ -116,11 +114,11 @@ fn refuse_or_give_way(cx: &Context, reading: &Reading, patience: Duration) -> Op
 }
 
 /// For a primary's monitor: the condition to report while both sites take writes. Only a person can choose one.
-pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
+pub(crate) fn two_writers(cx: &Context, every: Duration) -> Option<Condition> {
     if !cx.has_other_site() {
         return None;
     }
-    let is_due = cx.notes.restart_if_due(|notes| &mut notes.site.asked, BETWEEN_QUESTIONS);
+    let is_due = cx.notes.restart_if_due(|notes| &mut notes.site.asked, every);
     if !is_due {
         return None;
     }
@@ -129,11 +127,11 @@ pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
         Ok(Some(writer)) => writer,
         Ok(None) => {
             // The problem is over, so its next occurrence is logged again.
-            log_once(cx, None);
+            note_problem(cx, None);
             return None;
         }
         Err(unknown) => {
-            log_once(cx, Some(unknown.to_string()));
+            note_problem(cx, Some(unknown.to_string()));
             return None;
         }
     };
@@ -141,7 +139,7 @@ pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
         "the other site takes writes too: at {}; run pgbaton site release at one of the sites",
         writer.endpoint
     );
-    log_once(cx, Some(why.clone()));
+    note_problem(cx, Some(why.clone()));
     // The next monitor asks again, or it would report a healthy primary until the next question is due.
     cx.notes.change(|notes| notes.site.asked = None);
     Some(Condition::new(Role::Primary, Activity::BothSitesWrite, Some(why)))

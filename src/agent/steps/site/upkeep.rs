@@ -1,7 +1,7 @@
 //! The monitor of a standby site. There is no primary to rank and reinstate the nodes, so each does that for itself.
 
 use super::upstream;
-use crate::agent::context::Context;
+use crate::agent::context::{Context, Site};
 use crate::agent::steps::election::{exclusion, final_position};
 use crate::agent::steps::primary::publication;
 use crate::agent::steps::{report, slots, standby};
@@ -19,8 +19,20 @@ use crate::survey::node::ONE_LOOK;
 use crate::sys::now;
 use crate::types::{Failure, NodeName, Position, Role, Score};
 
-/// The upkeep of a standby that answers. It never fails the monitor.
-pub(crate) fn look_after(cx: &Context, session: &Session, site: &StandbySite) -> Option<Condition> {
+/// Whether this standby gets the duties of a standby site. In doubt, one that is set up as the standby leader does: the
+/// duties of a single site would give it a slot that the other site lacks.
+pub(crate) fn applies(cx: &Context, session: &Session) -> bool {
+    match cx.site.get() {
+        Some(Site::Standby(_)) => true,
+        Some(Site::Active) => false,
+        None => cx.has_other_site() && upstream::leads(cx, session),
+    }
+}
+
+/// For a standby that answers: sets its upstream, checks and repairs it, and sets its score and its slots. While the
+/// site cannot be read, it is only checked and repaired.
+pub(crate) fn follow_and_rank(cx: &Context, session: &Session) -> Option<Condition> {
+    let Some(site) = cx.standby_site() else { return standby::check_and_repair(cx, session) };
     let own = cx.node.name().ok()?;
     forget_election(cx, &own);
     upstream::follow(cx, session, site);
@@ -28,7 +40,7 @@ pub(crate) fn look_after(cx: &Context, session: &Session, site: &StandbySite) ->
     if let Err(failure) = position.map_or(Ok(()), |ours| report_and_reinstate(cx, site, &own, ours)) {
         log::warn!("cannot tell the cluster how far this node is behind the other site: {failure}");
     }
-    let condition = standby::look_after(cx, session);
+    let condition = standby::check_and_repair(cx, session);
     let state = condition.as_ref().map(Condition::state);
     let is_disqualified = site.durable.lacks.contains_key(&own);
     let may_answer =

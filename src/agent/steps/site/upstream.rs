@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::agent::context::Context;
+use crate::agent::context::{Context, Site};
 use crate::agent::steps::follow::{self, FIXED, Problem, parsed, problem};
 use crate::instance::Session;
 use crate::instance::server::{connect, slots};
@@ -46,6 +46,13 @@ pub(crate) fn leave_other_site(cx: &Context, session: &Session) {
     }
 }
 
+/// The same for a monitor, if this is known to be the active site.
+pub(crate) fn leave_if_activated(cx: &Context, session: &Session) {
+    if matches!(cx.site.get(), Some(Site::Active)) {
+        leave_other_site(cx, session);
+    }
+}
+
 /// The same before a vote, which assumes that no more WAL enters the cluster.
 pub(crate) fn leave_before_vote(cx: &Context) {
     if cx.has_other_site() {
@@ -55,7 +62,7 @@ pub(crate) fn leave_before_vote(cx: &Context) {
 }
 
 /// Whether this standby is set up as the standby leader.
-pub(crate) fn leads(cx: &Context, session: &Session) -> bool {
+pub(super) fn leads(cx: &Context, session: &Session) -> bool {
     let upstream = follow::upstream(session, cx.deadline().at_most(ONE_LOOK));
     upstream.is_ok_and(|upstream| upstream.conninfo.as_ref().is_ok_and(is_for_other_site))
 }

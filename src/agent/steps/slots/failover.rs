@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::keeper::{Keeper, QUESTION, failed_lately, warn_once};
+use super::keeper::{Keeper, QUESTION, failed_lately, note_failure};
 use crate::instance::SqlError;
 use crate::instance::peer::{Route, SQL};
 use crate::instance::server::failover_slots;
@@ -19,7 +19,11 @@ pub(super) fn keep_list(keeper: &mut Keeper<'_>, wanted: &BTreeSet<String>, is_k
     match failover_slots::wait_for(keeper.session, wanted, is_kept, keeper.deadline) {
         Ok(()) => log::info!("{SET} to '{}'", Vec::from_iter(wanted.iter().cloned()).join(", ")),
         Err(SqlError::Refused(words)) => {
-            warn_once(&mut keeper.notes, SET, &format!("{words}; the agent's role (pguser) needs to be a superuser"));
+            note_failure(
+                &mut keeper.notes,
+                SET,
+                &format!("{words}; the agent's role (pguser) needs to be a superuser"),
+            );
         }
         Err(error) => return Err(error),
     }
@@ -42,9 +46,9 @@ pub(super) fn replace_originals(keeper: &mut Keeper<'_>) -> Result<(), SqlError>
             }
             Ok(_) => {
                 let why = format!("the primary has no copy of {name}, which retains WAL here; switch back, or drop it");
-                warn_once(&mut keeper.notes, REPLACE, &why);
+                note_failure(&mut keeper.notes, REPLACE, &why);
             }
-            Err(why) => warn_once(&mut keeper.notes, REPLACE, &format!("the primary cannot be asked: {why}")),
+            Err(why) => note_failure(&mut keeper.notes, REPLACE, &format!("the primary cannot be asked: {why}")),
         }
     }
     Ok(())

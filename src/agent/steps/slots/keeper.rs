@@ -60,16 +60,11 @@ pub(super) enum Connection {
     Spent,
 }
 
-/// Logs a failure unless it is remembered, and remembers it.
-pub(super) fn warn_once(notes: &mut SlotNotes, what: &str, why: &str) {
+/// Notes a failure, so that it is not retried before [`RETRY`]. Only a new one is logged.
+pub(super) fn note_failure(notes: &mut SlotNotes, what: &str, why: &str) {
     if notes.refused.insert(what.to_owned(), Timer::now()).is_none() {
         log::warn!("cannot {what}: {why}");
     }
-}
-
-/// Like [`warn_once`], for an error of the cluster's tools.
-pub(super) fn warn_of_cluster(notes: &mut SlotNotes, what: &str, why: &ClusterError) {
-    warn_once(notes, what, &why.to_string());
 }
 
 /// Whether this failed too recently to be retried.
@@ -122,7 +117,7 @@ fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Me
     if asks_for_members(known) && !failed_lately(keeper, READ_NODES) {
         match ask_for_members(keeper) {
             Ok(members) => note(keeper, &members),
-            Err(error) => warn_of_cluster(&mut keeper.notes, READ_NODES, &error),
+            Err(error) => note_failure(&mut keeper.notes, READ_NODES, &error.to_string()),
         }
     }
     let other_site = || keeper.has_other_site.then(NodeName::other_site);
@@ -163,7 +158,7 @@ fn track_departures(keeper: &mut Keeper<'_>, role: Role, members: Option<&Member
 /// The volume that holds the WAL. A failure is logged once, and noted for that.
 pub(super) fn check_volume(instance: &Instance, notes: &mut SlotNotes) -> Option<Volume> {
     let found = volume::wal_volume(instance);
-    found.map_err(|cause| warn_once(notes, "check the volume of pg_wal", &cause.to_string())).ok()
+    found.map_err(|cause| note_failure(notes, "check the volume of pg_wal", &cause.to_string())).ok()
 }
 
 /// How long no WAL receiver has been streaming. Updates the notes.
@@ -202,7 +197,7 @@ pub(super) fn refresh_hold(
     }
     keeper.notes.rows_asked = for_rows.then(Timer::now).or(keeper.notes.rows_asked);
     let word = wal_retention::read_hold(keeper.cluster, keeper.deadline.at_most(QUESTION));
-    let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
+    let word = word.map_err(|error| note_failure(&mut keeper.notes, READ_HOLD, &error.to_string())).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
     // After a promotion, the first monitors of all nodes run at once: the primary may be just about to publish.
     let is_first_miss = word.is_none() && keeper.notes.look_failed.is_none();

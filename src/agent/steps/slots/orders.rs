@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::keeper::{self, Connection, Keeper, QUESTION, warn_of_cluster, warn_once};
+use super::keeper::{self, Connection, Keeper, QUESTION, note_failure};
 use crate::agent::notes::Timer;
 use crate::cluster::wal_retention;
 use crate::instance::process::processes;
@@ -29,7 +29,7 @@ pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connecti
     for step in steps {
         let what = step.to_string();
         if matches!(step, Step::Keep(_)) {
-            warn_once(&mut keeper.notes, &what, NAMED);
+            note_failure(&mut keeper.notes, &what, NAMED);
             continue;
         }
         let is_last = matches!(step, Step::GiveUp { .. });
@@ -41,7 +41,7 @@ pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connecti
         match order(keeper, &step) {
             Ok(()) => drop(keeper.notes.refused.remove(&what)),
             Err(SqlError::Refused(words)) => {
-                warn_once(&mut keeper.notes, &what, &format!("{words}; {}", cure(&step)));
+                note_failure(&mut keeper.notes, &what, &format!("{words}; {}", advice(&step)));
             }
             Err(error) => return Err(error),
         }
@@ -156,8 +156,8 @@ pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Re
             Ok(())
         }
         Err(SqlError::Refused(words)) => {
-            let cure = "the agent's role (pguser) needs to be a superuser, or set primary_slot_name yourself";
-            warn_once(&mut keeper.notes, &what, &format!("{words}; {cure}"));
+            let advice = "the agent's role (pguser) needs to be a superuser, or set primary_slot_name yourself";
+            note_failure(&mut keeper.notes, &what, &format!("{words}; {advice}"));
             Ok(())
         }
         Err(error) => Err(error),
@@ -177,11 +177,11 @@ pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
             keeper.notes.published = word;
             keeper.notes.refused.remove(PUBLISH);
         }
-        Err(error) => warn_of_cluster(&mut keeper.notes, PUBLISH, &error),
+        Err(error) => note_failure(&mut keeper.notes, PUBLISH, &error.to_string()),
     }
 }
 
-fn cure(step: &Step) -> &'static str {
+fn advice(step: &Step) -> &'static str {
     match step {
         Step::Create(_) => {
             "the agent's role (pguser) needs the attribute REPLICATION, and max_replication_slots must allow a \

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::keeper::{self, Connection, Keeper, Surroundings, warn_once};
+use super::keeper::{self, Connection, Keeper, Surroundings, note_failure};
 use super::notes::SlotNotes;
 use super::{failover, orders, senders};
 use crate::agent::context::Context;
@@ -34,13 +34,13 @@ static NOTHING: BTreeMap<SlotName, Duration> = BTreeMap::new();
 pub(crate) fn maintain(cx: &Context, role: Role, session: &Session) {
     let before = cx.notes.load();
     let mut notes = before.clone();
-    if let Err(failure) = look_after_slots(cx, role, session, &mut notes.slots) {
-        warn_once(&mut notes.slots, "maintain the replication slots", &failure.to_string());
+    if let Err(failure) = try_to_maintain(cx, role, session, &mut notes.slots) {
+        note_failure(&mut notes.slots, "maintain the replication slots", &failure.to_string());
     }
     cx.notes.save(&notes, &before);
 }
 
-fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
+fn try_to_maintain(cx: &Context, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
     // The monitor has logged a malformed value, as it does for every parameter. The slots stay as they are.
     let Ok(wish) = cx.request.parameters.slots() else { return Ok(()) };
     let own = cx.node.name()?;

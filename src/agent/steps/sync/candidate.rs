@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::orders::{self, with_cure};
+use super::orders::{self, with_advice};
 use super::zones;
 use crate::agent::context::Context;
 use crate::agent::steps::follow::{Problem, problem};
@@ -85,7 +85,7 @@ fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline
             cx.notes.change(|notes| notes.standby_names.record_read = None);
         }
         if names != present {
-            orders::set(cx, &names, deadline).map_err(with_cure)?;
+            orders::set(cx, &names, deadline).map_err(with_advice)?;
         }
     }
     // The next monitor tries again.
@@ -168,7 +168,7 @@ fn empty_setting(cx: &Context, names: &StandbyNames, deadline: Deadline) -> Resu
         processes::reload(cx.instance());
         return Ok(());
     }
-    result.map_err(with_cure)
+    result.map_err(with_advice)
 }
 
 fn put_into_effect(

@@ -101,7 +101,7 @@ pub(super) fn restore(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
             auto_conf::restore_standby_names(cx.instance(), deadline).map_err(problem)?;
             processes::reload(cx.instance());
         }
-        result => result.map_err(with_cure)?,
+        result => result.map_err(with_advice)?,
     }
     log::info!("sync is off: synchronous_standby_names is the administrator's again");
     Ok(())
@@ -166,7 +166,7 @@ pub(super) fn confirm(cx: &Context, setting: &StandbyNames, deadline: Deadline) 
     loop {
         if let Some(mut nodes) = sync::look(instance, None, deadline).map_err(problem)?.confirmation(setting, &barrier)
         {
-            sync::rewrite(instance, setting, deadline).map_err(|error| with_cure(error.into()))?;
+            sync::rewrite(instance, setting, deadline).map_err(|error| with_advice(error.into()))?;
             nodes.insert(cx.node.name().map_err(problem)?);
             return Ok(nodes);
         }
@@ -177,7 +177,7 @@ pub(super) fn confirm(cx: &Context, setting: &StandbyNames, deadline: Deadline) 
 }
 
 /// The error, with the privileges that the agent's role may lack.
-pub(super) fn with_cure(error: SetError) -> Problem {
+pub(super) fn with_advice(error: SetError) -> Problem {
     match error {
         SetError::Sql(SqlError::Refused(_)) => format!("{error}; if that is for lack of a privilege, {PRIVILEGES}"),
         SetError::Sql(_) | SetError::NoEffect => error.to_string(),

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::notes::SyncNotes;
-use super::orders::{self, with_cure};
+use super::orders::{self, with_advice};
 use super::zones;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
@@ -79,7 +79,7 @@ impl Run {
 }
 
 /// The upkeep of a monitor. Returns the primary's condition, given the one without regard to synchronous commits.
-pub(crate) fn look_after(cx: &Context, session: &Session, plain: Option<Condition>) -> Option<Condition> {
+pub(crate) fn on_monitor(cx: &Context, session: &Session, plain: Option<Condition>) -> Option<Condition> {
     match maintain(cx, Some(session), Occasion::Monitor) {
         Ok(None) => plain,
         Ok(Some(outcome)) => {
@@ -109,7 +109,7 @@ fn joined(first: Option<String>, second: Option<String>) -> Option<String> {
 
 /// The upkeep of a primary that refuses the agent's login, if it is the cluster's. A replication connection may work.
 /// Returns its condition if commits wait, which is then the likely reason why no connection is left.
-pub(crate) fn look_after_restricted(cx: &Context) -> Option<Condition> {
+pub(crate) fn on_monitor_without_login(cx: &Context) -> Option<Condition> {
     let outcome = is_the_clusters_primary(cx).then(|| maintain(cx, None, Occasion::Monitor))?.ok()??;
     outcome.commits_wait().then(|| outcome.condition(None, None))
 }
@@ -337,7 +337,7 @@ fn take(cx: &Context, plan: &Plan, run: &mut Run, system: SystemId, recorded: &R
 fn set(cx: &Context, names: &StandbyNames, plan: &Plan, run: &mut Run, recorded: &Recorded) -> Result<(), Problem> {
     orders::require_lasting(cx, recorded, run.deadline)?;
     run.confirmed = None;
-    orders::set(cx, names, run.renew_deadline(cx)).map_err(with_cure)?;
+    orders::set(cx, names, run.renew_deadline(cx)).map_err(with_advice)?;
     let written = write_barrier(cx, run.deadline);
     let (now, before) = (ms_since_boot(), run.look.setting().unwrap_or(StandbyNames::NONE));
     // The setting has changed even if nothing could be written. Then any WAL after the last look has to do.

@@ -12,17 +12,14 @@ use crate::policy::warnings::{Report, judge};
 use crate::survey::forewarning;
 use crate::sys::{Deadline, now};
 
-/// The time between two samples.
-const USUALLY: Duration = Duration::from_secs(60);
-
-/// The same while something is warned of: every other monitor of a primary.
+/// The time between two samples while something is warned of: every other monitor of a primary.
 const SOON: Duration = Duration::from_secs(3);
 
 /// The time limit for a sample, and again for publishing it. An election may be waiting for this monitor to end.
 const LIMIT: Duration = Duration::from_secs(1);
 
-/// The last step of a monitor. Between two samples it costs nothing.
-pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
+/// A reload makes a sample due at once. Between two samples this costs nothing.
+pub(crate) fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
     let mut notes = cx.notes.load().warnings;
     let is_reloaded = session.is_some_and(|session| session.loaded_at() != notes.loaded_at);
     if !notes.due.is_due() && !is_reloaded {
@@ -57,7 +54,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
             is_due_soon = !deadline.has_passed();
         }
     }
-    notes.due = Timer::after(if is_due_soon { SOON } else { USUALLY });
+    notes.due = Timer::after(if is_due_soon { SOON } else { every });
     cx.notes.change(|all| all.warnings = notes);
 }
 

@@ -1,0 +1,52 @@
+//! How a voter learns that an election is over. Pacemaker also notifies it after a promotion that has failed, and the
+//! election's timeout spans all attempts.
+
+use super::final_position;
+use crate::agent::context::Context;
+use crate::policy::election::patience::is_decided;
+use crate::types::{Failure, Timeline};
+
+/// What the post-promote notification shows to a node that was not the candidate.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Conclusion {
+    /// The highest timeline that a candidate has reserved on this node.
+    reserved: Option<Timeline>,
+    is_decided: bool,
+}
+
+impl Conclusion {
+    /// A promotion that has passed the election has reserved a new timeline.
+    pub(crate) fn of(cx: &Context, reserved: Result<Option<Timeline>, Failure>) -> Conclusion {
+        let reserved = reserved.ok();
+        let number = reserved.map(|known| known.map(|timeline| timeline.0));
+        let before = cx.notes.load().election.reserved_timeline;
+        let is_decided = is_decided(number, before);
+        log::debug!(
+            "verdict on whether the election is over: {is_decided}, from the timeline {number:?} after {before:?}"
+        );
+        Conclusion { reserved: reserved.flatten(), is_decided }
+    }
+
+    /// The new primary's timeline, if there is a new primary and that is known.
+    pub(crate) fn new_timeline(self) -> Option<Timeline> {
+        self.reserved.filter(|_| self.is_decided)
+    }
+}
+
+/// Forgets an election that is over, and notes the timeline for the next.
+pub(crate) fn note(cx: &Context, Conclusion { reserved, is_decided }: Conclusion) {
+    // The second promotion of a reloaded primary reserves no timeline, and succeeds even if votes are left.
+    let candidates = &cx.request.notification.promote;
+    let was_reloaded = !is_decided && candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));
+    if was_reloaded {
+        if let Ok(own) = cx.node.name() {
+            final_position::withdraw_vote(cx, &own);
+        }
+    }
+    cx.notes.change(|notes| {
+        if is_decided || was_reloaded {
+            notes.election.forget();
+        }
+        notes.election.reserved_timeline = reserved.map(|timeline| timeline.0);
+    });
+}
