@@ -66,14 +66,14 @@ pub(crate) fn run(cx: &Context) -> Outcome {
             Step::TerminateOrphans => {
                 // They may be blocked on a disk. The stop that follows decides how long to tolerate that.
                 let ended = shutdown::terminate_orphans(cx.instance(), cx.deadline().at_most(STALLED));
-                ended.map_err(Failure::of)?;
+                ended?;
             }
             Step::StopSilent => {
                 log::warn!("the server does not answer; stopping it");
                 let time = cx.deadline().remaining().min(Duration::from_secs(10));
                 let ended =
                     shutdown::stop(cx.instance(), budget(time), &[], &|| takeover::find_successor(cx, None).is_some());
-                ended.map_err(Failure::of)?;
+                ended?;
             }
             Step::FinishShutdown => stopping::finish_shutdown(cx)?,
             Step::RefuseAbsent(what) => return Err(Failure::new(ExitCode::NotInstalled, what)),
@@ -146,7 +146,7 @@ fn restart_what_is_stuck(cx: &Context) -> Outcome {
     cx.notes.change(|notes| notes.wal.note_handed_to(Vec::new()));
     log::warn!("stopping the server immediately: {}", progress::startup_in_words(cx.instance()));
     let ending = shutdown::stop_by_force(cx.instance(), budget(cx.deadline().remaining() * 6 / 10));
-    let ending = ending.map_err(Failure::of)?;
+    let ending = ending?;
     // The planned stop publishes this node's final position.
     if cx.notes.load().transition.is_stop_planned() {
         slots::finish_withdrawing_hold(cx, withdrawing.hold);

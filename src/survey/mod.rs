@@ -8,6 +8,7 @@ mod configuration;
 pub mod directory;
 pub mod doctor;
 pub mod election;
+mod failures;
 pub(crate) mod findings;
 pub(crate) mod forewarning;
 pub(crate) mod hba;

@@ -62,8 +62,8 @@ impl<'a> Records<'a> {
         if !disqualified_itself(own, on_record) {
             return Ok(false);
         }
-        let mut standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
-        let here = heartbeats::started_nodes(self.cluster, deadline).map_err(Failure::of)?;
+        let mut standbys = members::standbys(self.cluster, deadline)?;
+        let here = heartbeats::started_nodes(self.cluster, deadline)?;
         standbys.retain(|node| here.contains(node));
         Ok(reinstates_itself(own, &durable.nodes, &standbys, on_record))
     }

@@ -228,7 +228,7 @@ impl<'a> Comparison<'a> {
             (Some((other, _)), None) => {
                 Client::new(self.instance, deadline).ok().and_then(|it| it.oldest_wal(other, deadline))
             }
-            _ => wal_retention::read_oldest(self.cluster, leader.unwrap_or(primary), deadline).map_err(Failure::of)?,
+            _ => wal_retention::read_oldest(self.cluster, leader.unwrap_or(primary), deadline)?,
         };
         Ok(too_far_behind(end, oldest))
     }

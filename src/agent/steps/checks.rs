@@ -77,7 +77,7 @@ pub(crate) fn stop_for(cx: &Context, complaints: &[Failure]) -> Result<(), Failu
     if !complaints.is_empty() {
         log::warn!("stopping the server that was just started: it cannot work in this cluster");
         let ended = shutdown::stop(cx.instance(), budget(cx.deadline().remaining()), &[], &|| false);
-        ended.map_err(Failure::of)?;
+        ended?;
     }
     all_in_one(complaints)
 }

@@ -41,14 +41,13 @@ fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
     if !cx.runs_promoted_server() {
         return Ok(());
     }
-    finish(heartbeats::begin_publishing_as_primary(cx.cluster(), &ms_since_boot().to_string()), deadline)
-        .map_err(Failure::of)?;
+    finish(heartbeats::begin_publishing_as_primary(cx.cluster(), &ms_since_boot().to_string()), deadline)?;
     keep_own_score(cx, &own, deadline)?;
     let mut notes = before.clone();
     let read = disqualifications::reread_and_repair_records(cx, &own, None, &mut notes, deadline);
     // Any member with a running instance may be connected.
-    let mut present = members::present(deadline).map_err(Failure::of)?;
-    let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+    let mut present = members::present(deadline)?;
+    let standbys = members::standbys(cx.cluster(), deadline)?;
     present.retain(|node| standbys.contains(node));
     let connected: Vec<_> = present.into_iter().map(unseen).collect();
     let (away_for, scores) = (away_for(&notes), BTreeMap::new());
@@ -85,7 +84,7 @@ pub(crate) fn keep_score_of_promoted(cx: &Context) {
 
 /// Restores the score after a restart of the attribute daemon; without one Pacemaker would demote this primary.
 fn keep_own_score(cx: &Context, own: &NodeName, deadline: Deadline) -> Result<(), Failure> {
-    let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let scores = scores::read(cx.cluster(), deadline)?;
     let has_it = scores.get(own).is_some_and(|score| *score >= Score::PRIMARY);
     let wanted = (own.clone(), Some(Score::PRIMARY));
     if has_it { Ok(()) } else { scores::write(cx.cluster(), &[wanted], deadline).map_err(Failure::of) }

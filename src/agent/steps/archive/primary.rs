@@ -31,7 +31,7 @@ pub(super) fn take_over_and_publish(round: &mut Round<'_>, every: Duration) -> R
         return Ok(());
     }
     round.notes.due = Timer::after(every);
-    let history = timelines::lineage_of(round.cx.instance(), own).map_err(Failure::of)?;
+    let history = timelines::lineage_of(round.cx.instance(), own)?;
     if is_new || round.notes.published_extent.is_none() {
         take_over(round, &history, is_new)?;
         round.notes.inherited_on = Some(own);
@@ -112,7 +112,7 @@ fn last_extent(round: &Round<'_>, history: &History) -> Result<Option<Extent>, F
 fn update_extent(round: &mut Round<'_>, history: &History) -> Result<Extent, Failure> {
     let (own, history, size) = (history.last().timeline, history.clone(), round.notes.segment);
     // In this order: a segment that is completed in between is among those that wait.
-    let end = archiver::flushed(round.session, round.deadline).map_err(Failure::of)?;
+    let end = archiver::flushed(round.session, round.deadline)?;
     let reached = Position { timeline: own, end: Lsn(end.segment_at(size) * size) };
     let archives_always = round.notes.mode == ArchiveMode::Always;
     let (extent, waiting) = round.with_wal(move |wal| {
@@ -174,7 +174,7 @@ fn read_offers(round: &mut Round<'_>, extent: &Extent) -> Result<Vec<(NodeName, 
     }
     round.notes.offers_due = Timer::after(BETWEEN_OFFERS);
     let mut offers = Vec::new();
-    for (node, files) in archive::read_offers(round.cx.cluster(), round.deadline).map_err(Failure::of)? {
+    for (node, files) in archive::read_offers(round.cx.cluster(), round.deadline)? {
         let files = files.without(&extent.archived).without(&extent.waiting);
         if !files.is_empty() {
             offers.push((node, files));

@@ -35,7 +35,7 @@ impl Round<'_> {
         if self.notes.loaded_at == self.session.loaded_at() {
             return Ok(());
         }
-        let (mode, segment) = archiver::setup(self.session, self.deadline).map_err(Failure::of)?;
+        let (mode, segment) = archiver::setup(self.session, self.deadline)?;
         if mode == ArchiveMode::Off {
             self.with_wal(|wal| wal.store_extent(None))?;
             if self.notes.inherited_on.is_some() {
@@ -64,7 +64,7 @@ impl Round<'_> {
 
     pub(super) fn publish_extent(&mut self, extent: Option<&Extent>) -> Result<(), Failure> {
         let publishing = archive::begin_publishing_extent(self.cx.cluster(), extent);
-        finish(publishing, self.deadline).map_err(Failure::of)?;
+        finish(publishing, self.deadline)?;
         self.notes.published_extent = extent.map(Extent::to_string);
         Ok(())
     }
@@ -72,7 +72,7 @@ impl Round<'_> {
     /// An offer is repeated, because the cluster may have lost it.
     pub(super) fn publish_offer(&mut self, files: &WalSet) -> Result<(), Failure> {
         if self.notes.has_offer || !files.is_empty() {
-            archive::publish_offer(self.cx.cluster(), files, self.deadline).map_err(Failure::of)?;
+            archive::publish_offer(self.cx.cluster(), files, self.deadline)?;
             self.notes.has_offer = !files.is_empty();
         }
         Ok(())
@@ -81,12 +81,12 @@ impl Round<'_> {
     /// Sets the files of earlier timelines aside if the archiver fails with one. A worker does that itself, and may have
     /// offered the file again since that failure.
     pub(super) fn clear_way(&mut self, own: Timeline) -> Result<(), Failure> {
-        let statistics = archiver::statistics(self.session, self.deadline).map_err(Failure::of)?;
+        let statistics = archiver::statistics(self.session, self.deadline)?;
         let Some(failed) = statistics.failing().map(str::to_owned) else { return Ok(()) };
         let name = failed.clone();
         if !supervisor::is_at_work(self.cx.instance()) && self.with_wal(move |wal| wal.clear_way(&name, own))? {
             self.notes.worker_due = Timer::DUE;
-            worker::use_up_attempts(self.cx.instance(), self.session, &failed, self.deadline).map_err(Failure::of)?;
+            worker::use_up_attempts(self.cx.instance(), self.session, &failed, self.deadline)?;
         }
         Ok(())
     }

@@ -62,7 +62,7 @@ pub(super) fn retain_and_offer(round: &mut Round<'_>, following: &Following) -> 
     match published {
         _ if round.notes.mode == ArchiveMode::Always => archive_for_itself(round, timeline)?,
         Published::Extent(extent) => {
-            let history = timelines::lineage_of(round.cx.instance(), timeline).map_err(Failure::of)?;
+            let history = timelines::lineage_of(round.cx.instance(), timeline)?;
             offer = follow_extent(round, &extent, &history, replayed)?;
         }
         Published::NotYet => return Ok(()),
@@ -78,7 +78,7 @@ pub(super) fn retain_and_offer(round: &mut Round<'_>, following: &Following) -> 
 /// Fetches what the primary has published, and withdraws what this node has left as the primary once that is superseded.
 fn exchange(round: &mut Round<'_>) -> Result<Published, Failure> {
     let node = round.cx.node.name()?;
-    let published = archive::read_extents(round.cx.cluster(), round.deadline).map_err(Failure::of)?;
+    let published = archive::read_extents(round.cx.cluster(), round.deadline)?;
     let (own, others): (Vec<_>, Vec<_>) = published.into_iter().partition(|(publisher, _)| *publisher == node);
     let newest = others.into_iter().map(|(_, extent)| extent).max_by_key(|extent| extent.reached);
     if newest.is_some() {
@@ -158,7 +158,7 @@ fn archive_for_itself(round: &mut Round<'_>, timeline: Timeline) -> Result<(), F
 /// No primary will fetch what this node has set aside.
 fn archive_by_command(round: &mut Round<'_>) -> Result<(), Failure> {
     if unarchived::has_unarchived_aside(round.cx.instance()) && round.admits_worker() {
-        supervisor::start_archiving(round.cx.instance(), &round.cx.request.resource).map_err(Failure::of)?;
+        supervisor::start_archiving(round.cx.instance(), &round.cx.request.resource)?;
     }
     Ok(())
 }

@@ -109,9 +109,9 @@ fn restart_primary(cx: &Context, session: Option<Session>) -> Result<(), Failure
 
 /// Waits until the server answers, or returns its last words.
 fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
-    launch::remove_stale_pid_file(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+    launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
     log::info!("starting the server again as the primary");
-    let mut server = launch::spawn(cx.instance(), &[]).map_err(Failure::of)?;
+    let mut server = launch::spawn(cx.instance(), &[])?;
     let patience = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(ONE_LOOK));
     let mut pace = Pace::up_to(Duration::from_millis(25));
     while !matches!(cx.node.state(), State::Running(_) | State::Restricted { .. }) {

@@ -59,7 +59,7 @@ fn update_own_score(
     if data_directory::missing_program(cx.instance()).is_some() {
         return scores::write(cx.cluster(), &[(own, None)], deadline).map_err(Failure::of);
     }
-    let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let scores = scores::read(cx.cluster(), deadline)?;
     let facts = EligibilityFacts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
     let mut may_stand = is_eligible(facts, || cx.primaries().promoted_nodes(deadline).ok());
     log::debug!("verdict on standing for election at the start: {may_stand:?}, from {facts:?}");
@@ -184,7 +184,7 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
         return Ok(Standing::NotNow);
     }
     let own = cx.node.name()?;
-    let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let scores = scores::read(cx.cluster(), deadline)?;
     let now = scores.get(&own).copied();
     if !stands_again(now, false, false) {
         restore_score(cx.cluster(), &own, deadline);
@@ -193,14 +193,14 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
     if cx.standby_site().is_some() {
         return Ok(Standing::NotNow);
     }
-    let promoted = cx.primaries().promoted_nodes(deadline).map_err(Failure::of)?;
+    let promoted = cx.primaries().promoted_nodes(deadline)?;
     if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
         return Ok(Standing::NotNow);
     }
     if let Some(why) = guard::refusal(cx) {
         return Ok(Standing::Refused(why));
     }
-    let durable = restoration::read_and_restore(cx, Role::Standby, deadline).map_err(Failure::of)?;
+    let durable = restoration::read_and_restore(cx, Role::Standby, deadline)?;
     let why = match exclusion::settle_objection(cx, &own, &durable, deadline)? {
         None => "no objection to this node is on record",
         Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &durable, deadline)? => {
@@ -212,13 +212,13 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
         return Ok(Standing::Refused(objection_for_log(&found, &own, cx.cluster().resource())));
     }
     if misconfigured::ignores_reloads(cx) {
-        let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+        let standbys = members::standbys(cx.cluster(), deadline)?;
         if let Some(why) = misconfigured::obstacle(cx, &own, &standbys) {
             return Ok(Standing::Refused(format!("{own} is not promoted: {why}")));
         }
     }
     log::info!("standing for election again: there is no primary, and {why}");
-    scores::write(cx.cluster(), &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;
+    scores::write(cx.cluster(), &[(own, Some(Score::CANDIDATE))], deadline)?;
     cx.notes.change(|notes| notes.election.stood_ms = Some(ms_since_boot()));
     Ok(Standing::Stands)
 }
@@ -234,7 +234,7 @@ fn too_few_for_claim(
     if recorded == Recorded::Absent {
         return Ok(None);
     }
-    let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+    let standbys = members::standbys(cx.cluster(), deadline)?;
     Ok(uncovered(&recorded, &standbys.into_iter().chain([own.clone()]).collect()))
 }
 

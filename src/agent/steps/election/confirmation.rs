@@ -144,7 +144,7 @@ pub(crate) fn confirm(
 
     // An ID may be known in any one of these places alone. This node's file survives the loss of all nodes, and of a
     // new primary that was not on record yet.
-    let highest_reserved = highest_reserved.map_err(Failure::of)?;
+    let highest_reserved = highest_reserved?;
     let promised = promise::promised_timeline(cx.instance());
     let mut highest_used = highest_reserved.max(elected.on_record).max(promised);
     if let Allowed::Activation { left_to_other_site } = allowed {
@@ -158,7 +158,7 @@ pub(crate) fn confirm(
         || ballots::discard(cx.cluster(), &elected.voters, cx.deadline()),
         || reservation::reserve_timeline(cx, elected.timeline, highest_used, &elected.voters),
     );
-    discarded.map_err(Failure::of)?;
+    discarded?;
     let reserved = reserved?;
     Ok(Confirmation::Confirmed { stand_ins: elected.stand_ins.clone(), reserved })
 }
@@ -384,7 +384,7 @@ fn await_loss_of(cx: &Context, node: &NodeName, words: &str) -> Result<Vec<NodeN
     let deadline = cx.deadline().at_most(NOTICED);
     let mut pace = Pace::up_to(Duration::from_millis(100));
     loop {
-        let lost = members::lost(cx.deadline()).map_err(Failure::of)?;
+        let lost = members::lost(cx.deadline())?;
         if lost.contains(node) {
             return Ok(lost);
         }

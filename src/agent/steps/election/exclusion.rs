@@ -76,14 +76,13 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
 /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
 pub(crate) fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
-    let durable = safety_records::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let durable = safety_records::read(cx.cluster(), deadline)?;
     if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
         return Ok(());
     }
     let lacks = Disqualification::because(cause, Moment::from(now()));
     log::warn!(target: NEWS, "{own} is not to be promoted: {lacks}");
-    finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline)
-        .map_err(Failure::of)?;
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline)?;
     scores::write(cx.cluster(), &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
 }
 
@@ -104,12 +103,12 @@ pub(crate) fn settle_objection(
     if let Some(timeline) = timeline {
         lineage::reserve_unrecorded(cx, own, timeline, durable, deadline);
     }
-    let mut on_record = cx.records().on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
+    let mut on_record = cx.records().on_record_for(durable, timeline.into_iter())?;
     let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
     if is_judged && may_have_been_passed_over(cx, own, durable, &on_record, deadline)? {
         let lacks = record_doubt(cx, own, cause_on_return(own, &on_record), &on_record, deadline)?;
         // Only once, so that an administrator can reinstate the node.
-        heartbeats::publish_started(cx.cluster(), deadline).map_err(Failure::of)?;
+        heartbeats::publish_started(cx.cluster(), deadline)?;
         on_record.lacks.insert(own.clone(), lacks);
     } else if cx.records().may_reinstate_itself(own, durable, &on_record, deadline)? {
         reinstate(cx, own, &mut on_record, deadline)?;
@@ -203,8 +202,7 @@ fn record_doubt(
     deadline: Deadline,
 ) -> Result<Disqualification, Failure> {
     let lacks = Disqualification::because(cause, Moment::from(now()));
-    finish(safety_records::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline)
-        .map_err(Failure::of)?;
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline)?;
     cx.notes.change(|notes| notes.presence.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
     Ok(lacks)
 }
@@ -220,11 +218,11 @@ pub(crate) fn can_fetch_missing_wal(
     if data_directory::major_version(cx.instance()).is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
         return Ok(false);
     }
-    let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+    let standbys = members::standbys(cx.cluster(), deadline)?;
     let has_diverged =
         || durable.record.as_ref().is_none_or(|last| cx.comparison().of_stopped(last).or_warn(None).is_some());
     let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
-    let on_record = cx.records().on_record_for(durable, older.into_iter()).map_err(Failure::of)?;
+    let on_record = cx.records().on_record_for(durable, older.into_iter())?;
     Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
 }
 

@@ -280,12 +280,12 @@ pub(crate) fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> 
     let (own, shortly) = (cx.node.name()?, cx.deadline().at_most(3 * STEP));
     let (durable, ballots) =
         concurrently(|| safety_records::read(cx.cluster(), shortly), || ballots::read_all(cx.cluster(), shortly));
-    let (ballots, durable) = (ballots.map_err(Failure::of)?, durable.map_err(Failure::of)?);
+    let (ballots, durable) = (ballots?, durable?);
     let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
     if !is_private && !durable.has_final_position(&own) {
         return Ok(true);
     }
-    let there = cx.primaries().all_published(shortly).map_err(Failure::of)?;
+    let there = cx.primaries().all_published(shortly)?;
     let there: Vec<_> = there
         .iter()
         .chain(cx.primaries().other_site())
@@ -296,11 +296,11 @@ pub(crate) fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> 
         return Ok(false);
     }
     if is_private {
-        finish(ballots::begin_publishing(cx.cluster(), None), shortly).map_err(Failure::of)?;
+        finish(ballots::begin_publishing(cx.cluster(), None), shortly)?;
     }
     if durable.has_final_position(&own) {
         warn_if_unreadable(&own, &durable);
-        finish(safety_records::begin_writing_final_position(cx.cluster(), &own, None), shortly).map_err(Failure::of)?;
+        finish(safety_records::begin_writing_final_position(cx.cluster(), &own, None), shortly)?;
     }
     Ok(true)
 }

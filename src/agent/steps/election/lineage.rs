@@ -108,15 +108,15 @@ fn publish_and_compare(cx: &Context, timeline: Timeline, durable: &Durable) -> R
     if !may_be_shared(&own, &record.history) {
         return Ok(false);
     }
-    record::publish_by_hand(cluster, own.last(), deadline).map_err(Failure::of)?;
-    let present = members::present(deadline).map_err(Failure::of)?;
-    let ballots = ballots::read_all(cluster, deadline).map_err(Failure::of)?;
+    record::publish_by_hand(cluster, own.last(), deadline)?;
+    let present = members::present(deadline)?;
+    let ballots = ballots::read_all(cluster, deadline)?;
     let left = final_positions(&ballots, durable, || None);
     let facts = unanimous::Facts {
         record,
         are_all_present: durable.nodes.iter().all(|node| present.contains(node)),
-        standbys: &members::standbys(cluster, deadline).map_err(Failure::of)?,
-        refused_for: &record::by_hand(cluster, deadline).map_err(Failure::of)?,
+        standbys: &members::standbys(cluster, deadline)?,
+        refused_for: &record::by_hand(cluster, deadline)?,
         final_positions: &Vec::from_iter(left.into_iter().map(|(_, position)| position)),
     };
     let verdict = is_followed_by_all(&own, facts);
@@ -138,7 +138,7 @@ pub(crate) fn promise(cx: &Context, timeline: Timeline, within: Duration) {
 /// After another node's promotion: writes the timeline number that it reserved on this node to the file, and
 /// returns it.
 pub(crate) fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>, Failure> {
-    let witnessed = reserved::by_node(cx.cluster(), cx.deadline().at_most(QUESTIONS)).map_err(Failure::of)?;
+    let witnessed = reserved::by_node(cx.cluster(), cx.deadline().at_most(QUESTIONS))?;
     let reserved = witnessed.get(&cx.node.name()?).copied();
     if let Some(timeline) = reserved.filter(|timeline| promise::promised_timeline(cx.instance()) < Some(*timeline)) {
         promise(cx, timeline, NOTIFIED);

@@ -216,7 +216,7 @@ fn track_timeout(cx: &Context, votes: &[(NodeName, Vote)]) -> bool {
 /// Writes the scores, and returns whether Pacemaker has seen them.
 fn write_scores(cx: &Context, changes: &[(NodeName, Score)]) -> Result<bool, Failure> {
     let wanted: Vec<_> = changes.iter().map(|(node, score)| (node.clone(), Some(*score))).collect();
-    scores::write(cx.cluster(), &wanted, cx.deadline()).map_err(Failure::of)?;
+    scores::write(cx.cluster(), &wanted, cx.deadline())?;
     Ok(scores::let_pacemaker_notice(cx.cluster(), changes, cx.deadline()))
 }
 

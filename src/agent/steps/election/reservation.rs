@@ -79,7 +79,7 @@ fn keep_number(cx: &Context, timeline: Timeline, keepers: &[NodeName]) -> Result
         || lineage::promise_own(cx, timeline),
         || reserved::publish(cx.cluster(), timeline, keepers, cx.deadline()),
     );
-    reserved.map_err(Failure::of)?;
+    reserved?;
     if !promised && keepers.is_empty() {
         announce(cx, timeline)?;
     }

@@ -85,7 +85,7 @@ fn record_in_maintenance(cx: &Context, deadline: Deadline) {
 
 fn disqualify_unmonitored(cx: &Context) -> Result<(), Failure> {
     let (own, deadline) = (cx.node.name()?, cx.deadline().at_most(TIME));
-    let record = record::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let record = record::read(cx.cluster(), deadline)?;
     let Some(last) = may_have_gone_on(&own, record.as_ref()) else { return Ok(()) };
     exclusion::disqualify_self(cx, Cause::Unmonitored(last.to_owned()), deadline)
 }

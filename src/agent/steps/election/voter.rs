@@ -221,7 +221,7 @@ pub(crate) fn unblock_and_await_position(cx: &Context, session: Option<&Session>
     let mut pace = Pace::up_to(Duration::from_millis(50));
     let look = || position::vote_with_fallback(cx.instance(), session, cx.deadline());
     loop {
-        let vote = look().map_err(Failure::of)?;
+        let vote = look()?;
         if !vote.may_change() || !pace.step(cx.deadline()) {
             return Ok(unblock_and_time_replay(cx, vote, session, || look().unwrap_or(Vote::Silent)));
         }

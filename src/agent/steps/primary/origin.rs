@@ -28,11 +28,11 @@ pub(crate) fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Res
     }
     let server = progress::postmaster_identity(cx.instance());
     let own = cx.node.name()?;
-    let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
-    let record = record::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let timeline = standbys::sending(session, deadline)?.timeline;
+    let record = record::read(cx.cluster(), deadline)?;
     let primaries = match cx.primaries().all_published_unless_newer_of(&own, deadline) {
         Err(ClusterError::Unreadable(_)) => None,
-        primaries => Some(primaries.map_err(Failure::of)?),
+        primaries => Some(primaries?),
     };
     let primary_elsewhere = primaries.as_ref().is_none_or(|all| all.iter().any(|record| record.primary != own));
     let by_hand = promise::timeline_by_hand(cx.instance()).is_some_and(|noted| noted.timeline == timeline);

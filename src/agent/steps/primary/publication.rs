@@ -35,17 +35,16 @@ pub(crate) fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Du
 }
 
 fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
-    let control = control::read(cx.instance(), deadline).map_err(Failure::of)?;
+    let control = control::read(cx.instance(), deadline)?;
     if let Err(why) = control.rewindable() {
         log::warn!(
             "this primary cannot be rewound when it loses the role: {why}, or have the cluster restart this server"
         );
     }
-    let history =
-        timelines::history_of(cx.instance(), timeline, control.segment_size, deadline).map_err(Failure::of)?;
+    let history = timelines::history_of(cx.instance(), timeline, control.segment_size, deadline)?;
     let stored = match read {
         Some(read) => read.why_unreadable(&Stored::Record).map(Err).or(read.record.map(Ok)),
-        None => record::read(cx.cluster(), deadline).map_err(Failure::of)?,
+        None => record::read(cx.cluster(), deadline)?,
     };
     let stored = stored.transpose();
     let stored = stored.map_err(|why| log::warn!("not updating the record, which {why}"));
@@ -55,11 +54,11 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadlin
     let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
     let history = timelines::with_ids_since(cx.instance(), history, since, control.segment_size, deadline);
     let record = Record { system: control.system, primary: cx.node.name()?, history };
-    let publishing = record::begin_publishing(cx.cluster(), Some(&record)).map_err(Failure::of)?;
+    let publishing = record::begin_publishing(cx.cluster(), Some(&record))?;
     if may_write && written.as_ref() != Some(&record) {
         log::info!("the record in the cluster configuration: {record}");
         if !promotion_history::enter_with_record(cx, &record, known, deadline) {
-            record::write(cx.cluster(), &record, deadline).map_err(Failure::of)?;
+            record::write(cx.cluster(), &record, deadline)?;
         }
     }
     publishing.finish(deadline).map(drop).map_err(Failure::of)

@@ -66,7 +66,7 @@ pub(crate) fn update(cx: &Context, session: &Session) -> Option<Condition> {
 fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Condition, Failure> {
     let own = cx.node.name()?;
     let before = cx.notes.load();
-    let sending = standbys::sending(session, deadline).map_err(Failure::of)?;
+    let sending = standbys::sending(session, deadline)?;
     let mut notes = before.clone();
     notes.scoring.unflushed = unflushed(cx, &sending, before.scoring.unflushed);
     notes.election.forget();
@@ -143,7 +143,7 @@ fn look_at(
             return Ok(judgement);
         }
     }
-    let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let scores = scores::read(cx.cluster(), deadline)?;
     if scores.contains_key(own) {
         notes.report.note_attributes_found();
     } else {
@@ -250,7 +250,7 @@ fn cluster_nodes_among(
         !is_known(&receiver.name, &known) && !notes.scoring.ignored_receivers.contains(&receiver.name)
     };
     if receivers.iter().any(|receiver| is_new(&receiver)) {
-        let nodes = members::nodes(deadline).map_err(Failure::of)?;
+        let nodes = members::nodes(deadline)?;
         known.extend(nodes);
         // Only the CIB has the remote nodes.
         known.extend(notes.scoring.members.iter().flat_map(|it| &it.nodes).filter_map(|name| name.parse().ok()));

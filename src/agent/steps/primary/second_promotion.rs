@@ -34,11 +34,11 @@ pub(crate) fn ask(cx: &Context) {
 
 fn raise_score(cx: &Context) -> Result<(), Failure> {
     let (own, Node { cluster, deadline, .. }) = (cx.node.name()?, &cx.node);
-    let before = scores::read(cluster, *deadline).map_err(Failure::of)?.remove(&own);
+    let before = scores::read(cluster, *deadline)?.remove(&own);
     // Only a change ends the transition, and no monitor may have lowered it since the last reload.
     let score = if before == Some(Score::ELECTED) { Score::REELECTED } else { Score::ELECTED };
     cx.notes.change(|notes| notes.scoring.scores = None);
-    scores::write(cluster, &[(own.clone(), Some(score))], *deadline).map_err(Failure::of)?;
+    scores::write(cluster, &[(own.clone(), Some(score))], *deadline)?;
     let is_noticed = (0..3).any(|_| scores::let_pacemaker_notice(cluster, &[(own.clone(), score)], *deadline));
     is_noticed.then_some(()).ok_or_else(|| Failure::generic("its score has not reached the configuration"))
 }

@@ -141,6 +141,6 @@ fn host_to_follow(cx: &Context, primary: &NodeName) -> Result<Option<String>, Fa
     if cx.request.parameters.follow()? == Follow::Conninfo {
         return Ok(None);
     }
-    let addresses = members::addresses(cx.cluster(), cx.deadline()).map_err(Failure::of)?;
+    let addresses = members::addresses(cx.cluster(), cx.deadline())?;
     Ok(Some(address(primary, &addresses.of_nodes).to_owned()))
 }

@@ -50,7 +50,7 @@ fn await_other_copies(cx: &Context, trouble: &Trouble) -> Result<(), Failure> {
     if cx.standby_site().is_none() || !matches!(trouble, Trouble::TooFarBehind { .. }) {
         return Ok(());
     }
-    let (own, states) = (cx.node.name()?, state::of_all(cx.cluster(), cx.deadline()).map_err(Failure::of)?);
+    let (own, states) = (cx.node.name()?, state::of_all(cx.cluster(), cx.deadline())?);
     match states.iter().find(|(node, state)| **node != own && state.is_unfinished()) {
         Some((node, _)) => Err(Failure::generic(format!("it is too far behind, and waits until {node} has rejoined"))),
         None => Ok(()),

@@ -56,7 +56,7 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Plan, Failure> {
     let (own, cluster) = (cx.node.name()?, cx.cluster());
     let primary = cx.primaries().promoted().map_err(Failure::of)?;
     let standby = source.filter(|source| primary.as_ref().is_some_and(|record| record.primary != **source));
-    let states = state::of_all(cluster, cx.deadline()).map_err(Failure::of)?;
+    let states = state::of_all(cluster, cx.deadline())?;
     let streams = |node: &NodeName| states.get(node).is_some_and(InstanceState::is_streaming);
     let unfinished = states.iter().find(|(node, state)| **node != own && state.is_unfinished());
     let look = cx.deadline().at_most(ONE_LOOK);
@@ -74,14 +74,14 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Plan, Failure> {
         is_at_work: supervisor::is_at_work(cx.instance()),
         standby: standby.map(|node| (node, *node != own && streams(node))),
         is_synchronous: cx.node.parameters.sync()? != SyncMode::Off
-            || safety_records::read(cluster, cx.deadline()).map_err(Failure::of)?.claim != Recorded::Absent,
+            || safety_records::read(cluster, cx.deadline())?.claim != Recorded::Absent,
     };
     let verdict = permit(facts);
     log::debug!("verdict on the requested clone: {verdict:?}, from {facts:?}");
-    let primary = verdict.map_err(Failure::generic)?;
+    let primary = verdict?;
     let standby_address = match standby {
         Some(standby) => {
-            let addresses = members::addresses(cluster, cx.deadline()).map_err(Failure::of)?;
+            let addresses = members::addresses(cluster, cx.deadline())?;
             Some(address(standby, &addresses.of_nodes).to_owned())
         }
         None => None,
@@ -97,7 +97,7 @@ fn is_promoted(cx: &Context, own: &NodeName, other: Option<&Record>) -> Result<b
     if !cx.primaries().is_promoted(own)? {
         return Ok(false);
     }
-    let published = cx.primaries().all_published(cx.deadline()).map_err(Failure::of)?;
+    let published = cx.primaries().all_published(cx.deadline())?;
     Ok(other.is_none() || published.iter().any(|record| record.primary == *own))
 }
 

@@ -146,9 +146,9 @@ pub(super) fn after_failover<'a>(
     let commits_need_standby = Wish::is_on(&cx.request.parameters);
     let mut found = Found::new(cx, Occasion::Promotion { commits_need_standby });
     found.set_primary(primary, timeline);
-    found.look_for_torn_record(cx, &upstream::following(&session, None, deadline).map_err(Failure::of)?);
+    found.look_for_torn_record(cx, &upstream::following(&session, None, deadline)?);
     if commits_need_standby && found.facts.overrides.is_some() && !found.facts.has_torn_record {
-        let vote = position::vote(cx.instance(), &session, cx.deadline().at_most(INQUIRY)).map_err(Failure::of)?;
+        let vote = position::vote(cx.instance(), &session, cx.deadline().at_most(INQUIRY))?;
         found.facts.has_replayed = vote.reach().is_some_and(|reach| reach.to_replay <= NEGLIGIBLE);
     }
     Ok(Some((found, session)))

@@ -97,7 +97,7 @@ fn ask_primary(cx: &Context, found: &Found, own: Timeline) -> Result<Record, Fai
     let primary = found.primary.as_ref().zip(found.facts.primary);
     let primary = primary.ok_or_else(|| Failure::generic("there is no primary"))?;
     let deadline = cx.deadline().at_most(INQUIRY);
-    let system = control::read(cx.instance(), deadline).map_err(Failure::of)?.system;
+    let system = control::read(cx.instance(), deadline)?.system;
     Ok(primary_history::fetch(cx, primary, (system, own), deadline)?.record)
 }
 

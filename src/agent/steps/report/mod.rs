@@ -262,7 +262,7 @@ pub(crate) fn list_kept(cx: &Context) {
 
 fn publish_kept(cx: &Context) -> Result<(), Failure> {
     let Node { instance, cluster, deadline, .. } = &cx.node;
-    let items = inventory::list(instance, deadline.at_most(ONE_LOOK)).map_err(Failure::of)?;
+    let items = inventory::list(instance, deadline.at_most(ONE_LOOK))?;
     let list: Vec<_> = items.iter().map(inventory::Item::entry).collect();
     reports::publish_kept_entries(cluster, &cx.node.name()?, &list, deadline.at_most(ONE_LOOK)).map_err(Failure::of)
 }

@@ -75,7 +75,7 @@ fn is_overtaken(cx: &Context, own: Timeline, durable: Option<&Durable>, deadline
 /// Disqualifies this node if it was absent during the last primary's timeline.
 fn record_absence(cx: &Context, own: Timeline, durable: &Durable) -> Result<(), Failure> {
     let deadline = cx.deadline().at_most(QUESTIONS);
-    let on_record = cx.records().on_record_for(durable, std::iter::once(own)).map_err(Failure::of)?;
+    let on_record = cx.records().on_record_for(durable, std::iter::once(own))?;
     let objection = objection(&cx.node.name()?, Some(own), &on_record);
     match without_primary::absence_to_record(objection, || archive_use(cx, deadline)) {
         Some(cause) => exclusion::disqualify_self(cx, cause, deadline),

@@ -40,9 +40,9 @@ pub(crate) fn fetch(
 /// By the node's own address first, since the virtual one starts only after the notifications of a promotion.
 fn ask(cx: &Context, primary: &NodeName, statements: &[String], deadline: Deadline) -> Result<Answer, Failure> {
     let instance = cx.instance();
-    let upstream = Route::upstream(instance, deadline).map_err(Failure::generic)?;
+    let upstream = Route::upstream(instance, deadline)?;
     if cx.standby_site().is_none() {
-        let addresses = members::addresses(cx.cluster(), deadline).map_err(Failure::of)?;
+        let addresses = members::addresses(cx.cluster(), deadline)?;
         let half = deadline.at_most(deadline.remaining() / 2);
         let direct = upstream.to(instance, address(primary, &addresses.of_nodes), half);
         if let Ok(answer) = direct.ask(instance, &[PHYSICAL], statements, half) {

@@ -168,7 +168,7 @@ pub(crate) fn warn_of_hanging_archive(cx: &Context) {
 /// for the receiver.
 pub(crate) fn leave_upstream(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
     let ended = shutdown::stop_by_force(cx.instance(), budget(cx.deadline().remaining() / 2));
-    ended.map_err(Failure::of)?;
+    ended?;
     (launching.without_upstream, launching.server) = (true, None);
     Ok(())
 }

@@ -143,7 +143,7 @@ pub(crate) fn take_step(cx: &Context, step: Step, check: Check, launched: &mut L
              cluster start it",
         )),
         Step::TerminateOrphans => {
-            shutdown::terminate_orphans(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+            shutdown::terminate_orphans(cx.instance(), cx.deadline())?;
             Ok("terminating the processes of a dead postmaster".to_owned())
         }
         Step::FinishShutdown => stopping::finish_shutdown(cx).map(|()| "the server was shutting down".to_owned()),
@@ -165,7 +165,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     }
     rejoin::entry::refuse_half_made(cx)?;
     // This action may have filled the directory since it began.
-    upgrade::aside::before_start(cx.instance()).map_err(Failure::generic)?;
+    upgrade::aside::before_start(cx.instance())?;
     refuse_without_wal(cx)?;
     // A primary loses the archive status of its WAL only in a power failure.
     let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
@@ -186,7 +186,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     let log = cx.instance().log_file().display();
     log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
     let server = launch::spawn(cx.instance(), &launched.options());
-    launched.server = Some(server.map_err(Failure::of)?);
+    launched.server = Some(server?);
     waiting
 }
 
@@ -201,7 +201,7 @@ fn refuse_without_wal(cx: &Context) -> Result<(), Failure> {
 }
 
 fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
-    launch::remove_stale_pid_file(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+    launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
     match control::read(cx.instance(), cx.deadline()) {
         Ok(control) => clear_way_for_recovery(cx, &control)?,
         Err(why) => log::warn!("{why}; starting the server without checking its WAL"),

@@ -39,14 +39,14 @@ fn try_to_find(
     timeline: Timeline,
     deadline: Deadline,
 ) -> Result<Option<Lacking>, Failure> {
-    let control = control::read(cx.instance(), deadline).map_err(Failure::of)?;
+    let control = control::read(cx.instance(), deadline)?;
     if control.timeline >= timeline {
         return Ok(None);
     }
-    let torn = torn_record::find(cx.instance(), &control, deadline).map_err(Failure::of)?;
+    let torn = torn_record::find(cx.instance(), &control, deadline)?;
     let Some(fork) = torn.filter(|torn| torn.timeline < timeline) else { return Ok(None) };
     let theirs = primary_history::fetch(cx, (primary, timeline), (control.system, fork.timeline), deadline)?;
-    let ours = timelines::lineage_of(cx.instance(), fork.timeline).map_err(Failure::of)?;
+    let ours = timelines::lineage_of(cx.instance(), fork.timeline)?;
     let Some(next) = timeline_after(&ours, fork.end, &theirs.record.history) else { return Ok(None) };
     if torn_record::has_first_segment(cx.instance(), (fork, next), control.segment_size) {
         return Ok(None);

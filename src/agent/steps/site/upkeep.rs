@@ -96,9 +96,9 @@ fn report_and_reinstate(cx: &Context, site: &StandbySite, own: &NodeName, ours: 
         return Ok(());
     }
     let heard = verdict.is_ok().then(|| Heard { at: now().into(), role, theirs, ours });
-    cluster::site::publish_heard(cluster, heard.as_ref(), deadline).map_err(Failure::of)?;
+    cluster::site::publish_heard(cluster, heard.as_ref(), deadline)?;
     if site.followed().is_some() && is_near(ours, theirs) && site.durable.lacks.contains_key(own) {
-        finish(safety_records::begin_writing_disqualification(cluster, own, None), deadline).map_err(Failure::of)?;
+        finish(safety_records::begin_writing_disqualification(cluster, own, None), deadline)?;
         log::info!("{own} has caught up with the other site: it may be promoted again");
     }
     Ok(())

@@ -89,7 +89,7 @@ fn adjust(
         (0, Some(_)) => log::warn!("no WAL is kept for other nodes: the volume of pg_wal has no space to spare"),
         (megabytes, _) => log::info!("keeping up to {megabytes} MB of WAL for other nodes"),
     }
-    let session = connect::connect(instance, deadline).map_err(Failure::of)?;
+    let session = connect::connect(instance, deadline)?;
     refresh(cx, &session, notes, deadline)?;
     Ok(Some(session))
 }

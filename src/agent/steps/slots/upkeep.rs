@@ -45,7 +45,7 @@ fn try_to_maintain(cx: &Context, role: Role, session: &Session, notes: &mut Slot
     let Ok(wish) = cx.request.parameters.slots() else { return Ok(()) };
     let own = cx.node.name()?;
     let deadline = cx.deadline().at_most(TIME);
-    let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+    let Some(facts) = slots::read(session, deadline)? else { return Ok(()) };
     if own_slots(&facts.slots).iter().any(|own| own.slot.user.is_some()) {
         match role {
             Role::Primary => senders::end_unanswered_dead(cx, session),
@@ -86,7 +86,7 @@ pub(crate) fn name_own_slot(cx: &Context, session: &Session) {
 
 fn write_own_name(cx: &Context, session: &Session) -> Result<(), Failure> {
     let (own, deadline) = (SlotName::of(&cx.node.name()?), cx.deadline().at_most(Duration::from_secs(1)));
-    let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+    let Some(facts) = slots::read(session, deadline)? else { return Ok(()) };
     // The monitor that makes a standby use its slot also creates the other nodes' slots there.
     let all_provide_it = own_slots(&facts.slots).iter().all(|it| it.name == own || it.slot.user.is_some());
     let view = primary_slot::View {
@@ -96,7 +96,7 @@ fn write_own_name(cx: &Context, session: &Session) -> Result<(), Failure> {
         not_streaming_for: Duration::ZERO,
     };
     if primary_slot::next(&view, all_provide_it.then_some(true)) == primary_slot::Step::Set {
-        slots::set_primary_slot(session, Some(&own), facts.version, deadline).map_err(Failure::of)?;
+        slots::set_primary_slot(session, Some(&own), facts.version, deadline)?;
         log::info!("set primary_slot_name to {own}");
     }
     Ok(())
