@@ -45,12 +45,12 @@ pub(super) const DUTIES: &[Duty] = &[
     Primary(ALWAYS, Safety(10), MayFail(fail_when_unflushed)),
     Primary(ALWAYS, Safety(20), Reports(|it| sync::upkeep::on_monitor(it.cx, it.session, it.condition.cloned()))),
     Primary(ALWAYS, Other, Logs(|it| candidacy::note_here_as_primary(it.cx))),
-    // The archive and the slots may be slow, and are less urgent than the news of a second writer.
-    Primary(secs(60), Other, Reports(|it| site::guard::two_writers(it.cx, it.every))),
     Primary(secs(10), Other, Logs(|it| archive::take_over_and_publish(it.cx, it.session, it.every))),
     Primary(ALWAYS, Other, Logs(|it| slots::maintain(it.cx, it.role, it.session))),
     Primary(ALWAYS, Other, Logs(|it| promotion_history::add_wait_for_address(it.cx))),
     Primary(ALWAYS, Other, Logs(|it| report::list_kept(it.cx))),
+    // The last, because it waits for a site that is silent.
+    Primary(secs(60), Other, Reports(|it| site::guard::two_writers(it.cx, it.every))),
     // The upstream is corrected first, so that a standby is not judged by a stream that was about to be mended.
     Standby(ALWAYS, Safety(10), Logs(|it| site::upstream::leave_if_activated(it.cx, it.session))),
     Standby(ALWAYS, Other, Logs(|it| sync::copies::attach_late(it.cx, it.session))),
@@ -64,7 +64,7 @@ pub(super) const DUTIES: &[Duty] = &[
     AtStandbySite(ALWAYS, Safety(55), Reports(|it| site::upkeep::follow_and_rank(it.cx, it.session))),
     // Without SQL, a primary cannot see its standbys. It publishes a heartbeat, by which they disqualify themselves.
     PrimaryWithoutLogin(ALWAYS, Safety(45), Reports(|it| sync::upkeep::on_monitor_without_login(it.cx))),
-    PrimaryWithoutLogin(ALWAYS, Safety(30), Logs(|it| login_refused::publish_heartbeat(it.cx))),
+    PrimaryWithoutLogin(ALWAYS, Safety(10), Logs(|it| login_refused::publish_heartbeat(it.cx))),
     StandbyWithoutLogin(ALWAYS, Safety(10), Logs(|it| standby::check_without_login(it.cx))),
     StandbyWithoutLogin(ALWAYS, Safety(45), Reports(|it| login_refused::track_stream_and_stand(it.cx))),
     // `wal_keep_size` goes by what the scores and the archive have just noted, and the next start by the new files.

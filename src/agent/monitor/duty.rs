@@ -110,6 +110,11 @@ impl Duty {
         !matches!(self, Duty::AnyPrimary(..) | Duty::AnyStandby(..) | Duty::Any(..))
     }
 
+    /// A guard that runs out of time refuses, and the duties that it has left time to would not run.
+    fn is_guard(&self) -> bool {
+        matches!(self, Duty::Primary(.., Work::Guards(_)))
+    }
+
     fn rank(&self) -> Rank {
         match self {
             Duty::Primary(_, rank, _)
@@ -188,7 +193,7 @@ pub(super) fn perform(cx: &mut Context, duties: &[Duty], server: &Server) -> Res
             continue;
         }
         // Every wait of a duty derives its limit from the context, so none can outlast this one.
-        cx.node.deadline = deadline.at_most(available);
+        cx.node.deadline = if duty.is_guard() { deadline } else { deadline.at_most(available) };
         let result = duty.run(cx, server, &mut progress);
         cx.node.deadline = deadline;
         result?;
