@@ -372,8 +372,8 @@ fn note_victory(cx: &Context, round: Round<'_>, position: Position, sync_setting
     let votes = ballots.iter().filter(|(_, ballot)| !matches!(ballot, Ballot::Final(..)));
     let voters: Vec<_> = votes.map(|(node, _)| node.clone()).collect();
     let last_primary = durable.record.as_ref().map(|record| &record.primary);
-    let followers = voters.iter().chain(last_primary).filter(|node| *node != own).map(ToString::to_string);
-    cx.notes.change(|notes| notes.scoring.followers = followers.collect());
+    let followers = voters.iter().chain(last_primary).filter(|node| *node != own);
+    cx.notes.change(|notes| notes.scoring.expect_followers(followers));
     let stand_ins = stand_ins(position, &others_among(own, among, ballots));
     Elected { timeline: position.timeline, voters, stand_ins, on_record: durable.highest_timeline(), sync_setting }
 }

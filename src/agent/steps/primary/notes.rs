@@ -141,7 +141,7 @@ impl AbsenceNotes {
 pub(crate) struct ScoringNotes {
     /// Nodes that voted for this primary, were the primary before it, or have followed it. A lost node has no score to
     /// show that.
-    pub(crate) followers: Vec<String>,
+    pub(super) followers: Vec<String>,
     /// The cluster's nodes, and which of them are disqualified.
     #[serde(rename = "roster")]
     pub(super) members: Option<KnownNodes>,
@@ -165,6 +165,11 @@ impl ScoringNotes {
     /// The nodes that should stream from this primary.
     pub(crate) fn followers(&self) -> Vec<NodeName> {
         self.followers.iter().filter_map(|name| name.parse().ok()).collect()
+    }
+
+    /// For the winner of an election, before its first monitor.
+    pub(crate) fn expect_followers<'a>(&mut self, nodes: impl Iterator<Item = &'a NodeName>) {
+        self.followers = nodes.map(ToString::to_string).collect();
     }
 
     pub(crate) fn forget_on(&mut self, event: Event) {
