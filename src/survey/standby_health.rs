@@ -32,10 +32,9 @@ pub(crate) fn newer_history(instance: &Instance, at: Position) -> Option<History
 
 /// Whether the standby is stalled, by one look or by its last monitor, for those who may not ask the cluster.
 pub(crate) fn is_stalled(instance: &Instance, following: &Following) -> bool {
-    let marked = marks::postmasters(Mark::Stalled);
     let hold = following.paused.then_some(Hold::Pause);
     judge(Facts { course: course_by_files(instance, following), hold, idle: None }).is_stalled()
-        || progress::postmaster_identity(instance).is_some_and(|postmaster| marked.contains(&postmaster))
+        || marks::is_on(Mark::Stalled, instance)
 }
 
 /// A timeline that forked off earlier proves nothing: an archive may hold the history of any server that was ever

@@ -61,7 +61,9 @@ fn write(mark: Mark, resource: &str, text: &str) -> io::Result<()> {
 
 /// Whether any resource names this instance's live postmaster.
 pub(crate) fn is_on(mark: Mark, instance: &Instance) -> bool {
-    postmaster_identity(instance).is_some_and(|postmaster| postmasters(mark).contains(&postmaster))
+    let marked = postmasters(mark);
+    // Every login asks, and there usually is no mark.
+    !marked.is_empty() && postmaster_identity(instance).is_some_and(|postmaster| marked.contains(&postmaster))
 }
 
 /// Ends the mark early. There usually is none.

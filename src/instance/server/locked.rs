@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::error::SqlError;
 use crate::instance::Instance;
 use crate::instance::process::marks::{self, Mark};
-use crate::instance::process::{processes, progress};
+use crate::instance::process::processes;
 use crate::policy::login::Place;
 use crate::types::{PSQL_OPTIONS, as_user, stable_hash};
 
@@ -30,8 +30,7 @@ fn name_of_mark(instance: &Instance) -> String {
 
 /// The process of an earlier login to this database that still waits.
 pub(super) fn earlier_login(instance: &Instance, database: &str) -> Option<i32> {
-    let marked = marks::postmasters(Mark::Locked);
-    if marked.is_empty() || !marked.contains(&progress::postmaster_identity(instance)?) {
+    if !marks::is_on(Mark::Locked, instance) {
         return None;
     }
     let waiting = processes::waiting_logins(instance);
