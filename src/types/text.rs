@@ -135,7 +135,7 @@ pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: 
 
 /// The bytes of `encode(..., 'hex')`.
 pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
+    data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
 }
 
 #[cfg(test)]
