@@ -121,7 +121,7 @@ fn read(node: &str, log: &str, start: usize) -> Logged {
             }
             last_words = [last_words[1], message];
             if counts_now {
-                counts.entry(format!("{resource}: {}", without_figures(message))).or_insert((0, SAME_LINE)).0 += 1;
+                counts.entry(format!("{resource}: {}", what_it_says(message))).or_insert((0, SAME_LINE)).0 += 1;
             }
         } else if let Some(attribute) = attribute_of_agent(node, line).filter(|_| counts_now) {
             counts.entry(format!("Setting {attribute}")).or_insert((0, SAME_ATTRIBUTE)).0 += 1;
@@ -129,6 +129,11 @@ fn read(node: &str, log: &str, start: usize) -> Logged {
     }
     found.repeats.extend(too_often(counts));
     found
+}
+
+/// A warning with other figures is the same warning. Another score is news: standbys that catch up overtake each other.
+fn what_it_says(message: &str) -> String {
+    if message.starts_with("promotion score of ") { message.to_owned() } else { without_figures(message) }
 }
 
 fn too_often(counts: BTreeMap<String, (usize, usize)>) -> impl Iterator<Item = String> {
@@ -195,5 +200,12 @@ mod tests {
         assert_eq!(read("srv1", &thrice.repeat(2), 0).repeats, ["6 times: pgsql: srv2 is silent for # s"]);
         let notice = "<29>Jan  5 03:32:25 pacemaker-attrd[83]:  notice: Setting pgbaton-pgsql-lag[srv1]: 1 -> 2\n";
         assert_eq!(read("srv1", &notice.repeat(21), 0).repeats, ["21 times: Setting pgbaton-pgsql-lag"]);
+    }
+
+    #[test]
+    fn a_score_is_repeated_only_if_it_is_the_same() {
+        let ranks = [1000, 990, 980, 970].map(|score| agent(&format!("promotion score of srv2: {score}"))).concat();
+        assert_eq!(read("srv1", &ranks, 0), Logged::default());
+        assert_eq!(read("srv1", &ranks.repeat(4), 0).repeats[0], "4 times: pgsql: promotion score of srv2: 1000");
     }
 }
