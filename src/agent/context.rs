@@ -1,6 +1,6 @@
 //! What every action works with, and how it returns its result.
 
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use super::notes::notebook::Notebook;
@@ -8,6 +8,7 @@ use crate::cluster::Cluster;
 use crate::instance::Instance;
 use crate::instance::process::progress;
 use crate::ocf::Request;
+use crate::policy::reason_kind::Reason;
 use crate::policy::site::facts::StandbySite;
 use crate::survey::directory::Directory;
 use crate::survey::election::Count;
@@ -48,6 +49,8 @@ pub(super) struct Context {
     pub(crate) notes: Notebook,
     /// Set once this action knows which of two sites this is.
     pub(crate) site: OnceLock<Site>,
+    /// Its kind is published if the action fails with it.
+    pub(crate) last_refusal: Mutex<Option<Reason>>,
 }
 
 /// One of two sites.
@@ -64,7 +67,8 @@ impl Context {
         let deadline = Deadline::after(request.meta.timeout.saturating_sub(reserve(request.meta.timeout)));
         let node = Node::new(&request.resource, &request.parameters, request.meta.node.clone(), deadline);
         node.remarks().iter().for_each(|remarks| remarks.pass_to(|remark| log::warn!("{remark}")));
-        Self { node, notes: Notebook::new(&request.run_directory, &request.resource), request, site: OnceLock::new() }
+        let notes = Notebook::new(&request.run_directory, &request.resource);
+        Self { node, notes, request, site: OnceLock::new(), last_refusal: Mutex::new(None) }
     }
 
     pub(crate) fn instance(&self) -> &Instance {

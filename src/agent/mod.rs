@@ -24,6 +24,7 @@ pub use context::Outcome;
 use context::{Context, print, reserve, start_log};
 use steps::change::requests;
 use steps::pgbouncer;
+use steps::report::reason_kind;
 pub use workers::rejoin;
 #[doc(hidden)]
 pub use workers::{reconnect, wake_clients};
@@ -47,6 +48,7 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
     hooks::before(&cx, action);
     let outcome = act(&mut cx, action);
+    reason_kind::publish_for_failure(&cx, action, &outcome);
     hooks::after(&cx, action);
     timing.end(|| format!("{outcome:?}"));
     outcome

@@ -96,6 +96,11 @@ impl Cib {
         self.root.at("status/node_state").into_iter().filter_map(of_node).collect()
     }
 
+    pub(super) fn transient_attribute(&self, node: &str, name: &str) -> Option<String> {
+        let state = self.root.at("status/node_state").into_iter().find(|state| state.get("uname") == node)?;
+        pairs(&state.at("transient_attributes/instance_attributes")).remove(name)
+    }
+
     /// What is on record about a resource. Damaged entries end up in the cluster's remarks.
     ///
     /// # Errors

@@ -27,6 +27,7 @@ pub mod pause;
 pub(crate) mod pgbouncer;
 pub mod preference;
 pub mod promotion_history;
+pub(crate) mod reason_kinds;
 pub mod record;
 pub(crate) mod redaction;
 pub mod reports;

@@ -26,8 +26,9 @@ use super::cib::Cib;
 use super::formats::{from_stored_words, stored_words};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
 pub use super::table::Promotions;
-use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
+use super::table::{ACTIVATION, Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
 use super::{Cluster, ClusterError, address, attributes, bounded, complete};
+use crate::compat::older_nodes;
 use crate::policy::overview::definition::Definition;
 use crate::policy::site::readiness::TicketRequest;
 use crate::policy::succession::Causes;
@@ -272,9 +273,33 @@ pub fn intents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Intent>, Clu
     Ok(attributes::values(cluster, &INTENT, deadline)?.into_iter().map(|(_, intent)| intent).collect())
 }
 
-/// Those of the intents that ask for this site's ticket.
+/// Tells `target` that an administrator asks for this site's ticket. `None` takes that back.
+pub(crate) fn set_ticket_request(
+    cluster: &Cluster,
+    target: &NodeName,
+    request: Option<&TicketRequest>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    complete(attributes::begin_setting(cluster, &ACTIVATION, request, Some(target)), deadline)
+}
+
+/// The requests for this site's ticket that were left with any node.
 pub(crate) fn ticket_requests(cluster: &Cluster, deadline: Deadline) -> Result<Vec<TicketRequest>, ClusterError> {
-    Ok(intents(cluster, deadline)?.into_iter().filter_map(TicketRequest::parse).collect())
+    let requests = attributes::values(cluster, &ACTIVATION, deadline)?.into_iter().map(|(_, request)| request);
+    let of_older_nodes = intents(cluster, deadline)?.into_iter().filter_map(older_nodes::ticket_request);
+    Ok(requests.chain(of_older_nodes).collect())
+}
+
+/// The text of an intent without a reason.
+impl Codec for TicketRequest {
+    fn print(&self) -> String {
+        Intent { leaving: self.leaving, until: self.until, who: self.who.clone(), why: None }.print()
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let Intent { leaving, until, who, .. } = Intent::parse(text)?;
+        Some(TicketRequest { leaving, until, who })
+    }
 }
 
 impl Codec for Intent {

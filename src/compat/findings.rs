@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::cluster::cib::Cib;
+use crate::cluster::{Cluster, reason_kinds};
 use crate::parameters::Parameters;
 use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Systemd};
 use crate::policy::findings::facts;
@@ -37,7 +38,12 @@ pub struct Issue {
 /// All issues. `program` is how pgbaton is called for this resource.
 #[must_use]
 pub fn issues(overview: &Overview, published: &Published, program: &str) -> Vec<Issue> {
-    let facts = facts::Facts { published: published.clone(), ..facts::Facts::of(overview.clone(), program.to_owned()) };
+    let cluster = Cluster::new(&overview.definition.resource);
+    let facts = facts::Facts {
+        published: published.clone(),
+        reason_kinds: reason_kinds::of_failures(&cluster, None, &overview.status.failures),
+        ..facts::Facts::of(overview.clone(), program.to_owned())
+    };
     let issues = Findings::of(&facts).issues(&facts).into_iter().map(|found| Issue {
         id: found.row.id,
         is_error: found.is_error(),

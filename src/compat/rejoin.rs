@@ -4,7 +4,6 @@ use crate::instance::Instance;
 use crate::instance::rejoin::{Marker, supervisor};
 use crate::policy::instance_state::InstanceState;
 use crate::policy::rejoin::attempt::RewindError;
-use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::rejoin::rewind_failure::{PgRewindFailure, judge_query};
 
 /// Whether the pause after the last failure has passed.
@@ -46,5 +45,5 @@ pub fn is_unfinished(state: &str) -> bool {
 /// seldom reach the cure.
 #[must_use]
 pub fn is_cured_by_clone(reason: &str) -> bool {
-    StartRefusal::parse_ignoring_space(reason).is_some_and(StartRefusal::is_cured_by_clone)
+    super::older_nodes::kind_apart_from_space(reason).is_cured_by_clone()
 }

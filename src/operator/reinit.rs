@@ -13,6 +13,7 @@ use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::Tone;
+use crate::cluster::reason_kinds;
 use crate::cluster::{reports, retry, state};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::condition::BEING_CLONED;
@@ -21,6 +22,7 @@ use crate::policy::overview::facts::Overview;
 use crate::policy::overview::own_commits::OwnCommits;
 use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::policy::overview::reinit::{Permit, is_steady, judge_with};
+use crate::policy::reason_kind::ReasonKind;
 use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::sys::{Deadline, Pace, now};
@@ -145,14 +147,18 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
 
 /// Reads the reason that the node has published for its present state, or those of its failures if it is down.
 fn reported_wal(context: &Context, overview: &Overview, member: &Member) -> ReportedWal {
+    let (cluster, cib, node) = (&context.cluster, &context.snapshot.cib, member.name.as_str());
     if member.role.is_none() {
-        let failures = overview.status.failures.iter().filter(|it| overview.definition.concerns(&it.resource));
-        let reasons: Vec<_> = failures.filter(|it| it.node == member.name.as_str()).map(|it| &*it.reason).collect();
-        return ReportedWal::parse(&reasons.join("\n"));
+        let mut failures = reason_kinds::of_failures(cluster, Some(cib), &overview.status.failures);
+        failures.retain(|(failure, _)| failure.node == node && overview.definition.concerns(&failure.resource));
+        let has_diverged = failures.iter().any(|(_, kind)| *kind == ReasonKind::Diverged);
+        return if has_diverged { ReportedWal::Diverged } else { ReportedWal::Unreported };
     }
-    let mut reasons = reports::read_reasons(&context.cluster, context.options.deadline(5)).unwrap_or_default();
+    let mut reasons = reports::read_reasons(cluster, context.options.deadline(5)).unwrap_or_default();
     match reasons.remove(&member.name) {
-        Some((state, reason)) if member.state.as_ref() == Some(&state) => ReportedWal::parse(&reason),
+        Some((state, reason)) if member.state.as_ref() == Some(&state) => {
+            ReportedWal::of(reason_kinds::of_failing_clone(cluster, cib, node, &reason))
+        }
         Some(_) | None => ReportedWal::Unreported,
     }
 }

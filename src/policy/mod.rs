@@ -26,6 +26,7 @@ pub(crate) mod next_start;
 pub mod overview;
 pub(crate) mod pgbouncer;
 pub(crate) mod reachability;
+pub(crate) mod reason_kind;
 pub(crate) mod reconnection;
 pub mod rejoin;
 pub(crate) mod remedy;

@@ -58,6 +58,7 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         held_clients,
         way_back: cluster::upgrade::way_back(cluster, cib),
         is_held_for_upgrade: cluster::upgrade::is_held(cluster, cib),
+        reason_kinds: cluster::reason_kinds::of_failures(cluster, Some(cib), &overview.status.failures),
         ..Facts::of(overview, program)
     }
 }

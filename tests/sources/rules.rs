@@ -28,6 +28,9 @@ const ROOMS: [(&str, &[&str]); 12] = [
 /// The adapters for released items. Every room may pass them on under their old paths, and none may use them.
 const COMPAT: &str = "compat";
 
+/// The one exception: who may read the sentences of nodes that publish no typed word.
+const OLDER_NODES: (&str, &str) = ("cluster", "compat/older_nodes.rs");
+
 const PURE_ROOMS: [&str; 4] = ["policy", "types", "parameters", "secret_names"];
 
 /// What reads a clock, or does I/O. A `Duration` is a value.
@@ -50,6 +53,7 @@ pub(crate) fn forbidden_imports(tree: &Tree) -> Vec<String> {
         let definers = |names: Vec<Name>| Vec::from_iter(names.iter().filter_map(|name| tree.definer(module, name)));
         let mut others = definers(source.names());
         others.extend(definers(source.exports()).into_iter().filter(|other| other.room() != COMPAT));
+        others.retain(|other| (*room, other.path.as_str()) != OLDER_NODES);
         let forbidden = others.into_iter().filter(|other| other.room() != *room && !allowed.contains(&other.room()));
         found.extend(forbidden.map(|other| format!("{} imports {}", source.path, other.path)));
     }

@@ -14,7 +14,7 @@ mod values;
 
 pub(crate) use row::{Attribute, Codec, Decoded, Place, Row, newer_version};
 pub use values::Promotions;
-pub(crate) use values::{Announced, Checkpoint, Handover, Hex, Mark};
+pub(crate) use values::{Announced, Checkpoint, Handover, Hex, KindOfReason, Mark};
 
 use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
@@ -28,6 +28,7 @@ use crate::policy::overview::drain::Drain;
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;
+use crate::policy::site::readiness::TicketRequest;
 use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
@@ -250,6 +251,13 @@ attributes! {
         if_newer: Ignored,
     }
 
+    /// An administrator asks for the site's ticket.
+    ACTIVATION: TicketRequest {
+        name: Around("pgbaton_activation-", ""),
+        place: Private,
+        if_newer: Ignored,
+    }
+
     /// The node that is drained, who has asked for that, and why. It is the same for all resources.
     DRAINED: Drain {
         name: Fixed("pgbaton_drained"),
@@ -283,6 +291,13 @@ attributes! {
     REASON: InModule {
         name: Suffix("reason"),
         place: Private,
+        if_newer: Ignored,
+    }
+
+    /// The kind of the last reason that a node has given for a failure.
+    REASON_KIND: KindOfReason {
+        name: Around("pgbaton_reason_kind-", ""),
+        place: Transient,
         if_newer: Ignored,
     }
 

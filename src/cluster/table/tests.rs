@@ -129,6 +129,8 @@ impl Released {
         self.texts(&OLDEST, "pgbaton-pgsql-oldest", Private, &["5A/1F000000"]);
         self.texts(&HEARD, "pgbaton-pgsql-heard", Private, &[heard]);
         self.texts(&HANDOVER, "pgbaton-pgsql-handover", Private, &["8 1795489931123"]);
+        self.texts(&ACTIVATION, "pgbaton_activation-pgsql", Private, &["8 2026-11-24T03:22:09Z root@srv3"]);
+        self.texts(&REASON_KIND, "pgbaton_reason_kind-pgsql", Place::Transient, &["old-paths-17 0badcafe"]);
         self.texts(&INTENT, "pgbaton-pgsql-intent", Private, &["8 2026-11-24T03:22:09Z root@srv3 kernel update"]);
         self.texts(
             &REQUEST,

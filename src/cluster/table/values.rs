@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::row::Codec;
 use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::WalSet;
+use crate::policy::reason_kind::ReasonKind;
 use crate::types::{Ballot, History, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
 
 macro_rules! as_displayed {
@@ -142,5 +143,24 @@ impl<T: Codec> Codec for Hex<T> {
 
     fn print(&self) -> String {
         self.0.print().bytes().map(|byte| format!("{byte:02x}")).collect()
+    }
+}
+
+/// The kind of the reason that has this checksum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KindOfReason {
+    pub(crate) kind: ReasonKind,
+    pub(crate) checksum: u32,
+}
+
+impl Codec for KindOfReason {
+    fn print(&self) -> String {
+        format!("{} {:08x}", self.kind, self.checksum)
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut words = text.split_whitespace();
+        let kind = ReasonKind::parse(words.next()?);
+        Some(KindOfReason { kind, checksum: u32::from_str_radix(words.next()?, 16).ok()? })
     }
 }

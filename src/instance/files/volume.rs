@@ -13,7 +13,6 @@ use super::as_owner::{self, AsOwnerError};
 use super::control;
 use crate::instance::Instance;
 use crate::policy::lifecycle::promote::space_needed;
-use crate::policy::rejoin::refusal::StartRefusal::LowSpace;
 use crate::policy::slots::view::Volume;
 use crate::sys::Deadline;
 
@@ -56,7 +55,7 @@ pub fn lack_of_space_to_promote(instance: &Instance, deadline: Deadline) -> Opti
     let needed = space_needed(free, || Some(control::read(instance, deadline).ok()?.segment_size))?;
     let place = instance.data_directory().join("pg_wal");
     Some(format!(
-        "the volume of {} has {free} {LowSpace}, and a promotion needs {needed}; free some space, but delete nothing in pg_wal; this node then resumes automatically",
+        "the volume of {} has {free} bytes free, and a promotion needs {needed}; free some space, but delete nothing in pg_wal; this node then resumes automatically",
         place.display()
     ))
 }

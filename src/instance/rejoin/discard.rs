@@ -26,6 +26,9 @@ use crate::instance::files::io::{beside, remove_file, sync_directory, sync_paren
 use crate::instance::files::layout::{VERSION, identity};
 use crate::instance::files::volume::{RESERVE, free_space};
 use crate::policy::rejoin::discard::{Remains, Removal, removal};
+use crate::policy::rejoin::plan::Plan;
+use crate::policy::rejoin::reported_wal::ReportedWal;
+use crate::policy::rejoin::shown::kind_of_work;
 use crate::sys::{has_mount_point, now};
 use crate::types::{Moment, size};
 
@@ -69,7 +72,8 @@ pub(super) fn with_advice(why: String, data: &Path, marker: &Marker) -> String {
     if marker.kept.is_none() || refuse_what_cannot_go(data, &marker.outside).is_err() {
         return why;
     }
-    format!("{why}; or {}", marker.reported_wal().advice_to_discard(&marker.node))
+    let wal = ReportedWal::of(kind_of_work(&Plan::from(marker).work));
+    format!("{why}; or {}", wal.advice_to_discard(&marker.node))
 }
 
 fn foreign_entry(data: &Path, outside: &Places) -> Option<PathBuf> {

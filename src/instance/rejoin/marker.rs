@@ -22,7 +22,6 @@ use crate::instance::files::io::{beside, read_up_to, replace, sync_parent};
 use crate::instance::files::layout::{identity, marker_path};
 use crate::policy::rejoin::marker::{self, Control, Label, Origin, Traces, Version};
 use crate::policy::rejoin::plan::{Plan, Replayed};
-use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::policy::rejoin::standing::Trouble;
 use crate::types::{History, Lsn, NodeName, Rejoin};
 
@@ -191,11 +190,6 @@ struct Header {
 }
 
 impl Marker {
-    /// What was known of the instance's WAL when this rejoin was planned.
-    pub(crate) fn reported_wal(&self) -> ReportedWal {
-        if self.spare { ReportedWal::AllOnPrimary } else { ReportedWal::parse(&self.why) }
-    }
-
     /// The marker of a rejoin that has no primary yet. `rejoin` and `keep` are the parameters `rejoin` and
     /// `keep_aside`.
     #[must_use]

@@ -15,23 +15,26 @@ use crate::instance::directories::{kept, outside};
 use crate::instance::files::data_directory;
 use crate::instance::files::io::{beside, sync_directory, sync_parent};
 use crate::instance::process::processes;
-use crate::policy::rejoin::refusal::StartRefusal;
+use crate::policy::reason_kind::{Reason, ReasonKind};
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
 use crate::types::{Lsn, Timeline};
 
 /// Refuses the old paths of an upgrade. With the new ones, sets the old directory aside.
-pub(crate) fn before_start(instance: &Instance) -> Result<(), String> {
+pub(crate) fn before_start(instance: &Instance) -> Result<(), Reason> {
     let data = instance.data_directory();
     if let Some(mut upgrade) = Upgrade::from_directory(data)? {
         let to = upgrade.plan.new.major;
         match upgrade.phase {
             Phase::SetAside => {
-                let cure = format!("run pgbaton upgrade --to {to}");
-                return Err(format!("this database was upgraded, and the resource {}; {cure}", StartRefusal::OldPaths));
+                let text = format!(
+                    "this database was upgraded, and the resource has the old paths again; run pgbaton upgrade --to {to}"
+                );
+                return Err(Reason { kind: ReasonKind::OldPaths(to), text });
             }
             Phase::Upgrading | Phase::Upgraded | Phase::PuttingBack => {
-                return Err(format!("{}; run pgbaton upgrade --cancel on this node", StartRefusal::UnfinishedUpgrade));
+                let text = "an upgrade is unfinished here; run pgbaton upgrade --cancel on this node".to_owned();
+                return Err(Reason { kind: ReasonKind::UnfinishedUpgrade, text });
             }
             Phase::Emptied if data_directory::missing(instance).is_none() => {
                 upgrade.change(instance, |upgrade| upgrade.end().and_then(|()| upgrade.forget()))?;
@@ -39,7 +42,11 @@ pub(crate) fn before_start(instance: &Instance) -> Result<(), String> {
             Phase::Prepared | Phase::Stopping | Phase::Emptied => {}
         }
     }
-    let Some(mut upgrade) = Upgrade::to_directory(data)? else { return Ok(()) };
+    Ok(with_new_paths(instance)?)
+}
+
+fn with_new_paths(instance: &Instance) -> Result<(), String> {
+    let Some(mut upgrade) = Upgrade::to_directory(instance.data_directory())? else { return Ok(()) };
     if upgrade.method == Method::Upgrade && !matches!(upgrade.phase, Phase::Upgraded | Phase::SetAside) {
         return Err("the resource has the paths of an upgrade that is not committed; set the old ones again".to_owned());
     }

@@ -21,7 +21,7 @@ use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::cause::Cause;
 use crate::policy::site::activation::{Plan, Refusal, Token};
 use crate::policy::site::adoption::{self, Known, end_of_gap, is_second_writer};
-use crate::policy::site::readiness::{Occasion, activation_under_way};
+use crate::policy::site::readiness::{Occasion, TicketRequest, activation_under_way};
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{Intent, Moment, NodeName, Role, Timeline, span};
 
@@ -247,11 +247,12 @@ fn grant(
     arguments: &Arguments,
 ) -> Result<NodeName, Error> {
     let context = &sites.context;
-    let set_intent =
-        |intent| promotion_history::set_intent(&context.cluster, node, intent, context.options.deadline(5));
-    let why = occasion.reason_with(arguments.reason.as_deref());
-    let intent = Intent { leaving, until: (now() + arguments.wait).into(), who: context.who(), why: Some(why) };
-    set_intent(Some(&intent))?;
+    let (cluster, limit) = (&context.cluster, || context.options.deadline(5));
+    let (until, why) = ((now() + arguments.wait).into(), occasion.reason_with(arguments.reason.as_deref()));
+    let intent = Intent { leaving, until, who: context.who(), why: Some(why) };
+    let request = TicketRequest { leaving, until, who: context.who() };
+    promotion_history::set_intent(cluster, node, Some(&intent), limit())?;
+    promotion_history::set_ticket_request(cluster, node, Some(&request), limit())?;
     let had_ticket = sites.ticket.is_granted && occasion != Occasion::Above;
     let is_vouched_for = arguments.other_site_is_lost || occasion == Occasion::Above;
     let change = if is_vouched_for { Change::GrantAtOnce } else { Change::Grant };
@@ -259,7 +260,8 @@ fn grant(
     if let Some(result) = granted.is_ok().then(|| await_primary(context, arguments.wait)).flatten() {
         return result;
     }
-    let _ = set_intent(None);
+    let _ = promotion_history::set_ticket_request(cluster, node, None, limit());
+    let _ = promotion_history::set_intent(cluster, node, None, limit());
     let nobody = |fate| {
         let when = if course::is_given_up() { "so far".to_owned() } else { format!("within {}", span(arguments.wait)) };
         format!("nobody was promoted {when}, {fate}; see {} explain", context.program())

@@ -18,10 +18,12 @@ use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Silence, Source};
+use crate::policy::overview::pacemaker::FailedAction;
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::overview::votes::{FailedFencing, QuorumDevice, Votes};
 use crate::policy::pgbouncer::Pause;
 use crate::policy::reachability::Reachability;
+use crate::policy::reason_kind::ReasonKind;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
@@ -54,6 +56,8 @@ pub(crate) struct Facts {
     pub(crate) way_back: Option<WayBack>,
     /// By the upgrade's own `target-role`.
     pub(crate) is_held_for_upgrade: bool,
+    /// The kind of each failed action's exit reason.
+    pub(crate) reason_kinds: Vec<(FailedAction, ReasonKind)>,
 
     // For `status`: from the agents, the other site and this machine.
     pub(crate) published: Published,
@@ -167,6 +171,7 @@ impl Facts {
             unfinished_change: UnfinishedChange::default(),
             way_back: None,
             is_held_for_upgrade: false,
+            reason_kinds: Vec::new(),
             published: Published::default(),
             reasons: Reasons::new(),
             replay_lags: ReplayLags::default(),

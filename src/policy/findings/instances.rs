@@ -11,7 +11,7 @@ use crate::policy::overview::definition::RESTORED_ON;
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
-use crate::policy::rejoin::refusal::StartRefusal;
+use crate::policy::reason_kind::ReasonKind;
 use crate::policy::site::report::follows;
 use crate::policy::upgrade::progress::UPGRADE;
 use crate::types::{Promotion, Role, Score, for_shell, size, span};
@@ -24,11 +24,11 @@ pub(super) fn upgrade_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checke
     // Any node that was upgraded can set the paths again.
     down.sort_by_key(|member| !facts.is_here(&member.name));
     for member @ Member { name, .. } in down {
-        let Some((refusal, failure)) = standing_refusal(facts, member) else { continue };
-        if refusal == StartRefusal::UnfinishedUpgrade {
+        let Some((refusal, _)) = standing_refusal(facts, member) else { continue };
+        if refusal == ReasonKind::UnfinishedUpgrade {
             let cause = format!("an upgrade is unfinished on {name}, so its instance does not start");
             sheet.error(cause).on(name).cure(facts.own("upgrade --cancel"));
-        } else if let (StartRefusal::OldPaths, Some(to)) = (refusal, StartRefusal::upgraded_to(&failure.reason)) {
+        } else if let ReasonKind::OldPaths(to) = refusal {
             let cause = format!("this CIB is from before the upgrade to PostgreSQL {to}, and has the old paths");
             sheet.error(cause).on(name).cure(facts.own(&format!("upgrade --to {to}")));
             break;
@@ -42,7 +42,7 @@ pub(super) fn restore_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checke
     facts.require_status()?;
     only_if(facts.meta(RESTORED_ON).is_empty())?;
     for member @ Member { name, .. } in online(facts).filter(|member| member.role.is_none()) {
-        if matches!(standing_refusal(facts, member), Some((StartRefusal::UnfinishedRestore, _))) {
+        if matches!(standing_refusal(facts, member), Some((ReasonKind::UnfinishedRestore, _))) {
             let cause = format!("a restore is unfinished on {name}, so its instance does not start");
             sheet.error(cause).on(name).cure(facts.own("restore --cancel"));
         }
@@ -62,7 +62,7 @@ pub(super) fn returning_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
 pub(super) fn full_disk(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     for member @ Member { name, .. } in online(facts) {
-        let has_failed = standing_refusal(facts, member).is_some_and(|(refusal, _)| refusal.is_volume_full());
+        let has_failed = standing_refusal(facts, member).is_some_and(|(refusal, _)| refusal == ReasonKind::VolumeFull);
         let is_shown = member.shows(&Activity::NoSpace) && !facts.overview.streams(member);
         if has_failed || is_shown {
             let wal = for_shell(&facts.parameters.data_directory().join("pg_wal/.").to_string_lossy());
@@ -365,10 +365,11 @@ fn last_failure<'a>(facts: &'a Facts, member: &Member) -> Option<&'a FailedActio
 }
 
 /// Why the instance does not start. A failure stays listed after the instance has recovered.
-fn standing_refusal<'a>(facts: &'a Facts, member: &Member) -> Option<(StartRefusal, &'a FailedAction)> {
+fn standing_refusal<'a>(facts: &'a Facts, member: &Member) -> Option<(ReasonKind, &'a FailedAction)> {
     if facts.overview.streams(member) || facts.overview.leader() == Some(member) {
         return None;
     }
     let failure = last_failure(facts, member)?;
-    Some((StartRefusal::parse(&failure.reason)?, failure))
+    let (_, kind) = facts.reason_kinds.iter().find(|(known, _)| known == failure)?;
+    Some((*kind, failure))
 }

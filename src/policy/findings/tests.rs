@@ -5,6 +5,7 @@ use super::gate::{Operation, cautions, permit};
 use super::sheet::Grade;
 use super::table::TABLE;
 use super::views::{Findings, Found};
+use crate::cluster::{Cluster, reason_kinds};
 use crate::policy::doctor::facts::Sites;
 use crate::policy::doctor::tests::{apply, healthy};
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, Pause, RESTORED_ON};
@@ -17,7 +18,9 @@ use crate::policy::site::facts::{Other, Site, Ticket, View};
 use crate::types::{History, Lsn, Moment, NodeName, Promotion, Record, Role, Score, Succession, SystemId, Timeline};
 
 fn facts(changes: &[Change]) -> Facts {
-    Facts::of(changed(changes), "pgbaton".to_owned())
+    let overview = changed(changes);
+    let reason_kinds = reason_kinds::of_failures(&Cluster::new("pgsql"), None, &overview.status.failures);
+    Facts { reason_kinds, ..Facts::of(overview, "pgbaton".to_owned()) }
 }
 
 fn issues(facts: &Facts) -> Vec<Found> {

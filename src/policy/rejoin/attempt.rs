@@ -50,9 +50,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::plan::{Plan, Replayed, Work};
-use super::refusal::StartRefusal::{AnotherCluster, HalfMade, ReinitAdvised};
 pub use super::rewind_failure::RewindError;
 use super::standing::{OwnWal, Reference, Standing, standing};
+use crate::policy::reason_kind::ReasonKind;
 use crate::types::{History, Lsn, Record, Rejoin, SystemId};
 
 /// How far the directory has been changed.
@@ -149,7 +149,7 @@ impl Facts {
 pub fn next(facts: &Facts) -> Attempt {
     let refuse = |why: &str| {
         Attempt::Refuse(format!(
-            "{why}; clone it with 'pgbaton {ReinitAdvised} NODE' or rejoin=clone, or give up with 'pgbaton abandon \
+            "{why}; clone it with 'pgbaton reinit NODE' or rejoin=clone, or give up with 'pgbaton abandon \
              <data directory>'"
         ))
     };
@@ -171,13 +171,13 @@ pub fn next(facts: &Facts) -> Attempt {
                     .to_owned(),
             );
         }
-        Progress::HalfRewound => format!("{HalfMade}rewound"),
-        Progress::HalfCloned => format!("{HalfMade}cloned"),
+        Progress::HalfRewound => "it is half rewound",
+        Progress::HalfCloned => "it is half cloned",
     };
     match (facts.progress, &facts.source, facts.rejoin, &facts.hopeless) {
         (_, Source::Nobody, _, _) => Attempt::Wait,
         (_, Source::Foreign, _, _) => {
-            Attempt::Refuse(format!("{half}, and the primary belongs to {AnotherCluster}; correct pgdata or datadir"))
+            Attempt::Refuse(format!("{half}, and the primary belongs to another cluster; correct pgdata or datadir"))
         }
         (Progress::HalfCloned, _, Rejoin::Clone, _) => Attempt::Resume,
         (Progress::HalfCloned, _, other, _) => refuse(&format!("{half}, and rejoin={}", word(other))),
@@ -191,6 +191,12 @@ pub fn next(facts: &Facts) -> Attempt {
             refuse(&format!("{half}, and that cannot be finished: {why}"))
         }
     }
+}
+
+/// The kind of the reason, if [`next`] refuses.
+pub(crate) fn kind_of_refusal(facts: &Facts) -> ReasonKind {
+    let is_half_made = matches!(facts.progress, Progress::HalfRewound | Progress::HalfCloned);
+    if is_half_made && facts.source != Source::Foreign { ReasonKind::Incomplete } else { ReasonKind::Other }
 }
 
 /// The pause before the next attempt: none after the first failure, then ten seconds more for each, up to two minutes.

@@ -8,7 +8,6 @@ pub mod marker;
 pub(crate) mod obstacles;
 pub mod placing;
 pub(crate) mod plan;
-pub(crate) mod refusal;
 pub(crate) mod reported_wal;
 pub mod requested;
 pub(crate) mod rewind_failure;

@@ -16,8 +16,6 @@
 
 use std::fmt;
 
-use super::refusal::StartRefusal::ReinitAdvised;
-
 /// Why an instance was not rewound.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RewindError {
@@ -168,7 +166,7 @@ pub(crate) fn judge_query(why: String) -> RewindError {
 pub(crate) fn of_search_for_checkpoint(error: RewindError, node: &str) -> RewindError {
     match error {
         RewindError::Permanent(why) => {
-            let rest = format!("; run 'pgbaton {ReinitAdvised} {node}' ({why})");
+            let rest = format!("; run 'pgbaton reinit {node}' ({why})");
             RewindError::Permanent(Hopeless::LacksOwnWal { rest }.to_string())
         }
         RewindError::Temporary(_) | RewindError::ByHand(_) => error,

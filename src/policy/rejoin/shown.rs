@@ -3,11 +3,12 @@
 //! One failure is common, for instance just after a promotion, and the next attempt follows at once. So a rejoin is
 //! shown as failing from its second failure on, or as soon as it is known to be stuck.
 
-use super::plan::{Plan, Work};
+use super::plan::{OldDirectory, Plan, Purpose, Work};
 use super::speed::Speed;
 use super::standing::Trouble;
 use crate::policy::condition::{BEING_CLONED, Condition};
 use crate::policy::instance_state::Activity;
+use crate::policy::reason_kind::ReasonKind;
 
 /// The state of an instance with this plan.
 pub(crate) fn activity_of(plan: &Plan) -> Activity {
@@ -56,6 +57,31 @@ pub(crate) fn activity_in(trouble: &Trouble) -> Activity {
         Trouble::TooFarBehind { .. } => Activity::TooFarBehind,
         Trouble::Empty => Activity::Empty,
         Trouble::Foreign { .. } => Activity::AnotherCluster,
+    }
+}
+
+/// The kind of the reason why such an instance does not start.
+pub(crate) fn kind_of(trouble: &Trouble) -> ReasonKind {
+    match trouble {
+        Trouble::Diverged(..) | Trouble::Wrote(_) => ReasonKind::Diverged,
+        Trouble::TooFarBehind { .. } => ReasonKind::TooFarBehind,
+        Trouble::Empty => ReasonKind::Incomplete,
+        Trouble::Foreign { .. } => ReasonKind::Other,
+    }
+}
+
+/// The kind of the reason for this work. Only an instance that has diverged is rewound, or cloned as a repair.
+pub(crate) fn kind_of_work(work: &Work) -> ReasonKind {
+    let clone = match work {
+        Work::AwaitPrimary => return ReasonKind::Incomplete,
+        Work::Rewind(_) => return ReasonKind::Diverged,
+        Work::Clone(clone) => clone,
+    };
+    match (&clone.purpose, &clone.old) {
+        (Purpose::CatchUp, _) => ReasonKind::TooFarBehind,
+        (_, OldDirectory::Empty | OldDirectory::BeingFilled) => ReasonKind::Incomplete,
+        (_, OldDirectory::HalfRewound(_)) | (Purpose::Repair, OldDirectory::Instance) => ReasonKind::Diverged,
+        (Purpose::Requested { .. }, OldDirectory::Instance) => ReasonKind::Other,
     }
 }
 

@@ -39,7 +39,6 @@
 
 use std::fmt;
 
-use super::refusal::StartRefusal::AnotherCluster;
 use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 
 /// Other nodes look for these words in the reason of a failed start; see [`super::reported_wal`].
@@ -189,7 +188,7 @@ impl fmt::Display for Trouble {
             }
             Trouble::Empty => write!(f, "its data directory is empty"),
             Trouble::Foreign { ours, theirs } => {
-                write!(f, "it belongs to {AnotherCluster}: its system identifier is {ours}, the primary's is {theirs}")
+                write!(f, "it belongs to another cluster: its system identifier is {ours}, the primary's is {theirs}")
             }
         }
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::adoption::Known;
 use super::facts::{Heard, NEAR, is_near};
 use crate::policy::overview::facts::Overview;
-use crate::types::{Intent, Moment, NodeName, Role, Timeline, size, span};
+use crate::types::{Moment, NodeName, Role, Timeline, size, span};
 
 /// It has to exceed booth's `expire` and `acquire-after` together.
 const WRITING: Duration = Duration::from_secs(600);
@@ -31,7 +31,7 @@ pub(crate) enum Occasion {
 }
 
 impl Occasion {
-    const ALL: [Self; 4] = [Self::Planned, Self::Lost, Self::Resumed, Self::Above];
+    pub(crate) const ALL: [Self; 4] = [Self::Planned, Self::Lost, Self::Resumed, Self::Above];
 
     /// Its name in JSON.
     pub(crate) fn word(self) -> &'static str {
@@ -51,8 +51,8 @@ impl Occasion {
         }
     }
 
-    /// Other nodes read these words, so they never change.
-    fn reason(self) -> &'static str {
+    /// Nodes with 0.4.0 or earlier know a request for the ticket only by these words.
+    pub(crate) fn reason(self) -> &'static str {
         match self {
             Self::Planned => "planned swap",
             Self::Lost => "other site lost",
@@ -66,21 +66,12 @@ impl Occasion {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TicketRequest {
     /// The site's timeline at that time. A promotion ends the request.
-    leaving: Timeline,
-    until: Moment,
-    who: String,
+    pub(crate) leaving: Timeline,
+    pub(crate) until: Moment,
+    pub(crate) who: String,
 }
 
-impl TicketRequest {
-    /// Reads an intent, as all releases write it; `None` for that of a switchover or an upgrade.
-    pub(crate) fn parse(Intent { leaving, until, who, why }: Intent) -> Option<Self> {
-        let why = why?;
-        let reason = why.split_once(':').map_or(&*why, |(reason, _)| reason);
-        Occasion::ALL.iter().any(|occasion| occasion.reason() == reason).then_some(Self { leaving, until, who })
-    }
-}
-
-/// A switchover's reason for its intent. It is quoted if any release would take it for a [`TicketRequest`].
+/// A switchover's reason for its intent. It is quoted if an older node would take it for a [`TicketRequest`].
 pub(crate) fn reason_of_switchover(given: &str) -> String {
     let resembles_request = Occasion::ALL.iter().any(|occasion| given.trim_start().starts_with(occasion.reason()));
     if resembles_request { format!("'{given}'") } else { given.to_owned() }
@@ -160,27 +151,10 @@ mod tests {
     }
 
     #[test]
-    fn the_intent_of_a_switchover_is_no_activation() {
-        for (why, until, is_ready) in [
-            ("planned swap", 1000, true),
-            ("planned swap", 999, false),
-            ("restart", 1000, false),
-            ("other site lost: fire", 1000, true),
-            ("planned swap of disks", 1000, false),
-        ] {
-            let intent = Intent { leaving: Timeline(8), until: Moment(until), who: "a".into(), why: Some(why.into()) };
-            let requests = Vec::from_iter(TicketRequest::parse(intent));
-            assert_eq!(judge(&site("srv1"), &BTreeMap::new(), &requests).is_ok(), is_ready, "{why} {until}");
-        }
-    }
-
-    #[test]
-    fn no_reason_makes_a_switchover_a_request_for_the_ticket() {
-        assert_eq!(reason_of_switchover("kernel update"), "kernel update");
-        for given in ["planned swap", "planned swap: disks", "site resumed"] {
-            let why = Some(reason_of_switchover(given));
-            let intent = Intent { leaving: Timeline(8), until: Moment(1000), who: "a".into(), why };
-            assert_eq!(TicketRequest::parse(intent), None, "{given}");
+    fn an_activation_counts_until_it_lapses_or_has_led_to_a_promotion() {
+        for (leaving, until, is_ready) in [(8, 1000, true), (8, 999, false), (7, 1000, false)] {
+            let request = TicketRequest { leaving: Timeline(leaving), until: Moment(until), who: "a".into() };
+            assert_eq!(judge(&site("srv1"), &BTreeMap::new(), &[request]).is_ok(), is_ready, "{leaving} {until}");
         }
     }
 }

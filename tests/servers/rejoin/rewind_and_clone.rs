@@ -151,6 +151,29 @@ fn without_permission_it_is_refused_with_the_values_and_the_cure() {
     }
     assert_eq!(old.seen(), Seen::Down);
     assert!(old.kept_aside().is_empty());
+    assert_eq!(kind_of_reason(&old), "diverged");
+}
+
+fn kind_of_reason(node: &Node) -> String {
+    let all = node.cluster.attributes.all(&format!("pgbaton_reason_kind-{}", node.cluster.resource));
+    all.get(&node.name).and_then(|text| text.split(' ').next()).unwrap_or_default().to_owned()
+}
+
+#[test]
+fn only_a_start_that_fails_publishes_the_kind_of_its_reason() {
+    let node = Cluster::new().node("srv1");
+    node.call("start").run().expect_code(0);
+    node.call("stop").run().expect_code(0);
+    assert_eq!(kind_of_reason(&node), "");
+
+    node.write("recovery.signal", "");
+    node.call("start").run().expect_code(1);
+    assert_eq!(kind_of_reason(&node), "other");
+
+    fs::remove_file(node.data.join("recovery.signal")).unwrap();
+    fs::remove_dir_all(node.data.join("pg_wal")).unwrap();
+    node.call("start").run().expect_code(5);
+    assert_eq!(kind_of_reason(&node), "incomplete");
 }
 
 #[test]

@@ -8,6 +8,7 @@ use crate::agent::notes::Event;
 use crate::agent::steps::election::confirmation::{self, Confirmation, Elected};
 use crate::agent::steps::election::poll;
 use crate::agent::steps::election::reservation::{self, Reserved};
+use crate::agent::steps::report::reason_kind;
 use crate::agent::steps::server::overrides;
 use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
@@ -21,6 +22,7 @@ use crate::policy::lifecycle::overrides::{Archive, holds_up_promotion};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
 use crate::policy::lifecycle::raised::Lower;
+use crate::policy::reason_kind::ReasonKind;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, now};
 use crate::types::{Failure, NodeName, Position, Timeline};
@@ -266,7 +268,7 @@ fn await_free_space(cx: &Context) -> Result<(), Failure> {
     while let Some(lack) = volume::lack_of_space_to_promote(cx.instance(), cx.deadline()) {
         let has_time = pace.step(patience);
         if !has_time {
-            return Err(Failure::generic(lack));
+            return Err(reason_kind::note(cx, ReasonKind::VolumeFull, Failure::generic(lack)));
         }
         if !reported {
             log::warn!("waiting for free space: {lack}");

@@ -10,6 +10,7 @@ use super::worker::Awaited;
 use super::{marker, worker};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
+use crate::agent::steps::report::reason_kind;
 use crate::agent::steps::server::startup;
 use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::{remedy, report};
@@ -20,10 +21,11 @@ use crate::instance::rejoin::{progress, supervisor};
 use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
+use crate::policy::reason_kind::Reason;
 use crate::policy::rejoin::attempt::Attempt;
 use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_hand};
 use crate::policy::rejoin::plan::Plan;
-use crate::policy::rejoin::shown::condition_with;
+use crate::policy::rejoin::shown::{activity_of, condition_with, kind_of_work};
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
 use crate::policy::upgrade::plan::Method;
 use crate::survey::directory::change_of;
@@ -151,7 +153,12 @@ fn recovering() -> Condition {
 
 /// Publishes the state of the rejoin, and returns the monitor's exit code.
 fn report_progress(cx: &Context, plan: &Plan) -> ExitCode {
-    report::publish(cx, &condition_with(plan, progress::speed(cx.instance(), plan.ticket)))
+    let condition = condition_with(plan, progress::speed(cx.instance(), plan.ticket));
+    // `reinit --discard` says by this what would be lost.
+    if let (Activity::CloningFails, Some(text)) = (activity_of(plan), condition.degraded.clone()) {
+        reason_kind::publish(cx, &Reason { kind: kind_of_work(&plan.work), text });
+    }
+    report::publish(cx, &condition)
 }
 
 /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change

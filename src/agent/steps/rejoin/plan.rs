@@ -3,13 +3,13 @@
 use super::marker;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
+use crate::agent::steps::report::reason_kind;
 use crate::cluster::members;
 use crate::instance::wal::reach;
 use crate::policy::follow::address;
 use crate::policy::rejoin::attempt::{self, Attempt};
 use crate::policy::rejoin::plan::{Allowance, Plan, Primary, Work};
-use crate::policy::rejoin::refusal::StartRefusal::CannotFollow;
-use crate::policy::rejoin::shown::doing;
+use crate::policy::rejoin::shown::{doing, kind_of};
 use crate::policy::rejoin::standing::{Remedy, Trouble, after_attempt, remedy};
 use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
 
@@ -28,7 +28,7 @@ pub(super) fn repair(cx: &Context, trouble: &Trouble, primary: &Record, old: Opt
     let verdict = remedy(&trouble, rejoin);
     log::debug!("verdict on the remedy: {verdict:?}, from {trouble:?} and {rejoin:?}");
     let work = match verdict {
-        Remedy::Refuse(why) => return Err(refusal(&trouble, primary, &why)),
+        Remedy::Refuse(why) => return Err(refusal(cx, &trouble, primary, &why)),
         Remedy::Rewind => Work::rewind(to_follow(cx, primary)?),
         Remedy::Clone => Work::clone_for(&trouble, to_follow(cx, primary)?),
     };
@@ -39,7 +39,7 @@ pub(super) fn repair(cx: &Context, trouble: &Trouble, primary: &Record, old: Opt
     if let Some(failed_attempt) = failed_attempt {
         plan = plan.retrying(failed_attempt, primary);
     }
-    log::warn!("{CannotFollow} {}: {}; {}", primary.primary, plan.why, doing(&plan.work));
+    log::warn!("this instance cannot follow {}: {}; {}", primary.primary, plan.why, doing(&plan.work));
     marker::write(cx, &plan)?;
     Ok(plan)
 }
@@ -52,10 +52,11 @@ fn with_findings_of(cx: &Context, failed_attempt: Option<&Plan>, trouble: &Troub
     after_attempt(trouble, Some(format!("{hopeless} (once that is fixed, retry with 'pgbaton abandon {data}')")))
 }
 
-fn refusal(trouble: &Trouble, primary: &Record, why: &str) -> Failure {
+fn refusal(cx: &Context, trouble: &Trouble, primary: &Record, why: &str) -> Failure {
     // No further start would fill an empty directory, and with this code Pacemaker tries none on this node.
     let code = if *trouble == Trouble::Empty { ExitCode::NotInstalled } else { ExitCode::Generic };
-    Failure::new(code, format!("{CannotFollow} {}: {why}", primary.primary))
+    let failure = Failure::new(code, format!("this instance cannot follow {}: {why}", primary.primary));
+    reason_kind::note(cx, kind_of(trouble), failure)
 }
 
 /// Decides how an interrupted rejoin goes on. The cluster and the parameters as they are now count, and not the plan.
@@ -63,6 +64,9 @@ pub(super) fn judge_attempt(cx: &Context, plan: &Plan, primary: Option<&Record>)
     let facts = cx.comparison().facts_for_attempt(plan, primary)?;
     let verdict = attempt::next(&facts);
     log::debug!("verdict on the next attempt: {verdict:?}, from {facts:?}");
+    if let Attempt::Refuse(why) = &verdict {
+        reason_kind::note(cx, attempt::kind_of_refusal(&facts), Failure::generic(why));
+    }
     Ok(verdict)
 }
 

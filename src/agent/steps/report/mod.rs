@@ -14,6 +14,7 @@
 //! in `process_lrm_event`). If the old DC's node was lost, a promotion waits too. So the examples have no such monitor.
 
 pub(crate) mod notes;
+pub(crate) mod reason_kind;
 
 use std::time::Duration;
 

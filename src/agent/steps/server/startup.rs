@@ -10,6 +10,7 @@ use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::Event;
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::rejoin::entry::Preparation;
+use crate::agent::steps::report::reason_kind;
 use crate::agent::steps::{archive, checks, rejoin, restored, sync};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
@@ -20,7 +21,7 @@ use crate::instance::{Session, restore, upgrade};
 use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
-use crate::policy::rejoin::refusal::StartRefusal::{ReinitAdvised, UnfinishedRestore};
+use crate::policy::reason_kind::ReasonKind;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
 use crate::types::{ExitCode, Failure, State};
@@ -108,10 +109,16 @@ fn finish_launch(cx: &Context, check: Check, launched: &Launching, session: Opti
 }
 
 fn defer_to_restore_or_upgrade(cx: &Context) -> Result<(), Failure> {
-    match restore::is_unfinished(cx.instance()) {
-        true => Err(Failure::generic(format!("{UnfinishedRestore}; run pgbaton restore --cancel"))),
-        false => upgrade::aside::before_start(cx.instance()).map_err(Failure::generic),
+    if restore::is_unfinished(cx.instance()) {
+        let failure = Failure::generic("a restore is unfinished here; run pgbaton restore --cancel");
+        return Err(reason_kind::note(cx, ReasonKind::UnfinishedRestore, failure));
     }
+    defer_to_upgrade(cx)
+}
+
+fn defer_to_upgrade(cx: &Context) -> Result<(), Failure> {
+    let Err(reason) = upgrade::aside::before_start(cx.instance()) else { return Ok(()) };
+    Err(reason_kind::note(cx, reason.kind, Failure::generic(reason.text)))
 }
 
 /// Refuses a backup restored with `recovery.signal`: it would become a standby instead of reaching its recovery
@@ -165,7 +172,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     }
     rejoin::entry::refuse_half_made(cx)?;
     // This action may have filled the directory since it began.
-    upgrade::aside::before_start(cx.instance())?;
+    defer_to_upgrade(cx)?;
     refuse_without_wal(cx)?;
     // A primary loses the archive status of its WAL only in a power failure.
     let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
@@ -194,10 +201,10 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
 fn refuse_without_wal(cx: &Context) -> Result<(), Failure> {
     let Some(wal) = data_directory::missing_wal(cx.instance()) else { return Ok(()) };
     let why = format!(
-        "{} is missing, or its volume is not mounted; if it is lost, clone the instance with 'pgbaton {ReinitAdvised} NODE'",
+        "{} is missing, or its volume is not mounted; if it is lost, clone the instance with 'pgbaton reinit NODE'",
         wal.display()
     );
-    Err(Failure::new(ExitCode::NotInstalled, why))
+    Err(reason_kind::note(cx, ReasonKind::Incomplete, Failure::new(ExitCode::NotInstalled, why)))
 }
 
 fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {

@@ -20,7 +20,6 @@ use crate::instance::wal::segments::{name_of_segment, parse_segment_name};
 use crate::instance::wal::timelines::read_history_by;
 use crate::instance::wal::{gap, reach};
 use crate::policy::rejoin::attempt::{RewindError, first_gap};
-use crate::policy::rejoin::refusal::StartRefusal::AnotherCluster;
 use crate::policy::rejoin::rewind_failure::judge_query;
 use crate::sys::Deadline;
 use crate::types::{History, Lsn, ParsePositionError, Timeline};
@@ -36,7 +35,7 @@ pub(super) fn refuse_unfit_source(rewind: &Rewind<'_>, marker: &Marker) -> Resul
     let own = rewind.control_data().map_or(marker.system.clone(), |control| control.system.to_string());
     match answer.split_once(' ') {
         Some((theirs, _)) if theirs != own && !own.is_empty() => Err(RewindError::Temporary(format!(
-            "primary_conninfo points to {AnotherCluster}: its system identifier is {theirs}, ours is {own}; \
+            "primary_conninfo points to another cluster: its system identifier is {theirs}, ours is {own}; \
              correct it"
         ))),
         Some((_, "false")) => Ok(()),

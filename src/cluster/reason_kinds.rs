@@ -1,0 +1,102 @@
+//! The [kind](ReasonKind) of the last reason that a node has given: its attribute `pgbaton_reason_kind-<resource>`.
+//!
+//! The text is `<word> <checksum>`. The checksum is that of the reason's beginning, so the word holds for that reason
+//! alone and never has to be removed: a healthy node writes nothing. The attribute is in the CIB, as exit reasons are,
+//! because some commands read nothing else.
+
+use super::cib::Cib;
+use super::table::{KindOfReason, REASON_KIND};
+use super::{Cluster, ClusterError, attributes, complete, formats};
+use crate::compat::older_nodes;
+use crate::policy::overview::pacemaker::FailedAction;
+use crate::policy::reason_kind::{Reason, ReasonKind};
+use crate::sys::Deadline;
+
+/// So many letters and digits fit into the 128 bytes that Pacemaker keeps of an exit reason.
+const BEGINNING: usize = 64;
+
+/// Only letters and digits count, because quotes and other characters are replaced on the way to the reader.
+fn checksum(reason: &str) -> u32 {
+    let beginning: Vec<u8> = reason.bytes().filter(u8::is_ascii_alphanumeric).take(BEGINNING).collect();
+    crc32c::crc32c(&beginning)
+}
+
+/// Publishes the kind of a reason that this node is about to give.
+pub(crate) fn publish(cluster: &Cluster, reason: &Reason, deadline: Deadline) -> Result<(), ClusterError> {
+    let value = KindOfReason { kind: reason.kind, checksum: checksum(&reason.text) };
+    complete(attributes::begin_setting(cluster, &REASON_KIND, Some(&value), None), deadline)
+}
+
+fn published(cluster: &Cluster, cib: &Cib, node: &str, reason: &str) -> Option<ReasonKind> {
+    let text = cib.transient_attribute(node, &REASON_KIND.name(&cluster.resource))?;
+    let value = formats::decode_current(cluster, &REASON_KIND, None, &text)?;
+    (value.checksum == checksum(reason)).then_some(value.kind)
+}
+
+/// The kind of each failure. Without a CIB only the exit reasons are known.
+pub(crate) fn of_failures(
+    cluster: &Cluster,
+    cib: Option<&Cib>,
+    failures: &[FailedAction],
+) -> Vec<(FailedAction, ReasonKind)> {
+    failures.iter().map(|failure| (failure.clone(), of_failure(cluster, cib, failure))).collect()
+}
+
+fn of_failure(cluster: &Cluster, cib: Option<&Cib>, failure: &FailedAction) -> ReasonKind {
+    let FailedAction { node, action, reason, .. } = failure;
+    if let Some(kind) = ReasonKind::of_failed_write(reason) {
+        return kind;
+    }
+    match cib.and_then(|cib| published(cluster, cib, node, reason)) {
+        Some(kind) => kind,
+        // This release publishes a word for every start that fails.
+        None if action == "start" => older_nodes::kind_of_exit_reason(reason),
+        None => ReasonKind::Other,
+    }
+}
+
+/// The kind of the reason that a node gives for a clone that keeps failing.
+pub(crate) fn of_failing_clone(cluster: &Cluster, cib: &Cib, node: &str, reason: &str) -> ReasonKind {
+    published(cluster, cib, node, reason).unwrap_or_else(|| older_nodes::kind_of_failing_clone(reason))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::table::Codec;
+
+    /// The kind of a failed start with this exit reason, if the node's last word was for `given`.
+    fn kind(word: ReasonKind, given: &str, reason: &str) -> ReasonKind {
+        let value = KindOfReason { kind: word, checksum: checksum(given) }.print();
+        let cib = Cib::parse(&format!(
+            r#"<cib><configuration/><status><node_state uname="srv2"><transient_attributes><instance_attributes>
+               <nvpair name="pgbaton_reason_kind-pgsql" value="{value}"/>
+               </instance_attributes></transient_attributes></node_state></status></cib>"#
+        ));
+        let [resource, action, node, reason, call] = ["pgsql", "start", "srv2", reason, "1"].map(str::to_owned);
+        let failure = FailedAction { resource, action, node, reason, call, is_degraded: false };
+        of_failure(&Cluster::new("pgsql"), Some(&cib.unwrap()), &failure)
+    }
+
+    #[test]
+    fn the_word_decides_whatever_the_sentence_says() {
+        let sentence = "/srv/reinit/data has a recovery.signal";
+        assert_eq!(kind(ReasonKind::Other, sentence, sentence), ReasonKind::Other);
+        let long = "a sentence of some 'later' release, which Pacemaker cuts off; ".repeat(4);
+        assert_eq!(kind(ReasonKind::Incomplete, &long, &long[..128].replace('\'', "\"")), ReasonKind::Incomplete);
+    }
+
+    #[test]
+    fn the_word_for_an_earlier_failure_does_not_count() {
+        let earlier = "this instance cannot follow srv1: it has diverged";
+        assert_eq!(kind(ReasonKind::Diverged, earlier, "Resource agent did not complete within 1m"), ReasonKind::Other);
+        let after_a_downgrade = "a restore is unfinished here; run pgbaton restore --cancel";
+        assert_eq!(kind(ReasonKind::Diverged, earlier, after_a_downgrade), ReasonKind::UnfinishedRestore);
+    }
+
+    #[test]
+    fn a_full_volume_outranks_the_word() {
+        let sentence = "it is half rewound, and that cannot be finished: No space left on device";
+        assert_eq!(kind(ReasonKind::Incomplete, sentence, sentence), ReasonKind::VolumeFull);
+    }
+}
