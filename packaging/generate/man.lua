@@ -25,9 +25,11 @@ local function link(element)
   return element.content .. { pandoc.Space(), pandoc.Str("[" .. target .. "]") }
 end
 
--- A terminal shows no chart, so the page names its file.
-local function image(element)
-  return element.caption .. { pandoc.Space(), pandoc.Str("[docs/" .. element.src .. "]") }
+-- A terminal shows no picture, and the text is complete without it.
+local function without_pictures(element)
+  local rest = element:walk({ Image = function() return {} end })
+  if #rest.content == 0 then return {} end
+  return rest
 end
 
 -- The title gives way to the NAME line.
@@ -105,7 +107,7 @@ end
 
 -- Tables are measured after links have their final text, and before code becomes roff.
 return {
-  { Link = link, Image = image, Header = header },
+  { Link = link, Para = without_pictures, Header = header },
   { Table = table_or_list, Pandoc = with_see_also },
   { Code = code, CodeBlock = code_block, Str = word },
 }
