@@ -7,6 +7,7 @@
 ##   deb              a package of that binary, in target/deb (needs debhelper)
 ##   docs             the generated parts of docs/, the completions, the manual pages and the lab's cluster
 ##   man              only the manual pages, from docs/*.md (installs pandoc)
+##   site             the manual as a web site with search, in target/site (installs MkDocs below target)
 ##   lint             rustfmt, clippy and rustdoc; also cargo-deny and the oldest Rust, if installed
 ##
 ## Testing (root; Debian, or Ubuntu with LAB_MIRROR=URL; see tests/README.md)
@@ -204,6 +205,18 @@ docs: has-cargo
 man:
 	@command -v pandoc >/dev/null || { $(APT_INSTALL) pandoc; }
 	packaging/generate/man
+
+SITE_TOOLS = $(TARGET)/site-tools
+.PHONY: site
+site: $(SITE_TOOLS)/installed
+	$(SITE_TOOLS)/bin/python -B -m mkdocs build --config-file packaging/site/mkdocs.yml --site-dir "$(abspath $(TARGET)/site)"
+	$(SITE_TOOLS)/bin/python packaging/site/check-links $(TARGET)/site
+
+$(SITE_TOOLS)/installed: packaging/site/requirements.txt
+	@python3 -c 'import ensurepip' 2>/dev/null || { $(APT_INSTALL) python3-venv; }
+	python3 -m venv --clear $(SITE_TOOLS)
+	$(SITE_TOOLS)/bin/python -m pip install --quiet --no-deps --only-binary :all: --requirement $<
+	@touch $@
 
 lab: lab-ready
 	$(LAB) up --install $(DEB) $(LAB_OPTIONS)
