@@ -12,12 +12,15 @@ use crate::policy::overview::pacemaker::FailedAction;
 use crate::policy::reason_kind::{Reason, ReasonKind};
 use crate::sys::Deadline;
 
-/// So many letters and digits fit into the 128 bytes that Pacemaker keeps of an exit reason.
+/// The bytes of an exit reason that every version of Pacemaker keeps.
+const KEPT: usize = 128;
+
+/// The letters and digits of those that count. A replaced character may shift the end of what is kept.
 const BEGINNING: usize = 64;
 
 /// Only letters and digits count, because quotes and other characters are replaced on the way to the reader.
 fn checksum(reason: &str) -> u32 {
-    let beginning: Vec<u8> = reason.bytes().filter(u8::is_ascii_alphanumeric).take(BEGINNING).collect();
+    let beginning: Vec<u8> = reason.bytes().take(KEPT).filter(u8::is_ascii_alphanumeric).take(BEGINNING).collect();
     crc32c::crc32c(&beginning)
 }
 
@@ -49,8 +52,8 @@ fn of_failure(cluster: &Cluster, cib: Option<&Cib>, failure: &FailedAction) -> R
     }
     match cib.and_then(|cib| published(cluster, cib, node, reason)) {
         Some(kind) => kind,
-        // This release publishes a word for every start that fails.
-        None if action == "start" => older_nodes::kind_of_exit_reason(reason),
+        // This release publishes a word for every start that fails, and for every promotion that lacks space.
+        None if matches!(action.as_str(), "start" | "promote") => older_nodes::kind_of_exit_reason(reason),
         None => ReasonKind::Other,
     }
 }
@@ -64,6 +67,8 @@ pub(crate) fn of_failing_clone(cluster: &Cluster, cib: &Cib, node: &str, reason:
 mod tests {
     use super::*;
     use crate::cluster::table::Codec;
+    use crate::ocf::exit_reason;
+    use crate::types::Failure;
 
     /// The kind of a failed start with this exit reason, if the node's last word was for `given`.
     fn kind(word: ReasonKind, given: &str, reason: &str) -> ReasonKind {
@@ -82,8 +87,16 @@ mod tests {
     fn the_word_decides_whatever_the_sentence_says() {
         let sentence = "/srv/reinit/data has a recovery.signal";
         assert_eq!(kind(ReasonKind::Other, sentence, sentence), ReasonKind::Other);
-        let long = "a sentence of some 'later' release, which Pacemaker cuts off; ".repeat(4);
-        assert_eq!(kind(ReasonKind::Incomplete, &long, &long[..128].replace('\'', "\"")), ReasonKind::Incomplete);
+    }
+
+    #[test]
+    fn the_word_holds_however_much_of_the_reason_pacemaker_keeps() {
+        for cause in ["it is 'short'".to_owned(), "this is a long cause ".repeat(9)] {
+            let given = exit_reason(&Failure::generic(format!("{cause}; {}", "a long cure ".repeat(12))));
+            for kept in [&given[..128], &given] {
+                assert_eq!(kind(ReasonKind::Incomplete, &given, kept.trim_end()), ReasonKind::Incomplete, "{kept}");
+            }
+        }
     }
 
     #[test]

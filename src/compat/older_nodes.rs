@@ -7,7 +7,7 @@ use crate::policy::reason_kind::ReasonKind;
 use crate::policy::site::readiness::{Occasion, TicketRequest};
 use crate::types::Intent;
 
-/// The kind of the exit reason of a failed start.
+/// The kind of the exit reason of a failed start or promotion.
 pub(crate) fn kind_of_exit_reason(reason: &str) -> ReasonKind {
     if reason.contains("bytes free") { ReasonKind::VolumeFull } else { kind_apart_from_space(reason) }
 }

@@ -8,9 +8,14 @@ use crate::types::Failure;
 
 /// Writes the reason in the form that Pacemaker reads: the last `ocf-exit-reason:` line on stderr.
 pub fn report(failure: &Failure) {
-    let reason: String = failure.to_string().chars().map(|c| if c.is_control() { ' ' } else { c }).take(KEPT).collect();
-    let line = format!("ocf-exit-reason:{}\n", fitted(&reason));
+    let line = format!("ocf-exit-reason:{}\n", exit_reason(failure));
     let _ = std::io::stderr().write_all(line.as_bytes());
+}
+
+/// The text that Pacemaker gets, and that other nodes read in the CIB.
+pub(crate) fn exit_reason(failure: &Failure) -> String {
+    let reason: String = failure.to_string().chars().map(|c| if c.is_control() { ' ' } else { c }).take(KEPT).collect();
+    fitted(&reason)
 }
 
 /// Before version 3.0.2 Pacemaker shows only this many bytes of a reason (`EXIT_REASON_MAX_LEN` in services_linux.c).
@@ -22,8 +27,8 @@ const KEPT: usize = 1000 - SHOWN;
 /// Points to the full text of a long reason, whose cure an administrator must not miss. The first that fits is used.
 const POINTERS: [&str; 2] = [" [full text: journalctl _UID=0 | grep pgbaton]", " [more in the log]"];
 
-/// What `status` looks for in a reason, also that of earlier releases on other nodes: signs of a full volume, and of
-/// whether a new copy would help.
+/// What `status` of 0.4.0 and earlier looks for in a reason: signs of a full volume, and of whether a new copy would
+/// help. Later releases look only for the first, which is the operating system's.
 const LOOKED_FOR: [&str; 6] =
     ["No space left", "bytes free", "another cluster", "this instance cannot follow", "it is half ", "reinit"];
 

@@ -6,6 +6,7 @@ mod metadata;
 mod request;
 
 pub use action::{ADVISED, Action, Advised};
+pub(crate) use exit::exit_reason;
 pub use exit::report;
 pub use metadata::{CLONE_ATTRIBUTES, DESCRIPTION, SUMMARY, meta_data};
 pub use request::{Environment, Meta, Moment, Notification, Operation, Request};

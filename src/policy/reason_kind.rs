@@ -1,7 +1,7 @@
 //! The kind of a reason that a node gives in words: for a failed action, or for a clone that keeps failing.
 //!
-//! Commands on other nodes choose their advice by the kind. The node publishes it as a word beside the sentence, so the
-//! sentence is free to change, and it does not matter that Pacemaker keeps only 128 bytes of an exit reason.
+//! Commands on other nodes choose their advice by the kind. The node publishes it as a word beside the sentence.
+//! Nodes with 0.4.0 or earlier know no such word, so the phrases in `compat/older_nodes.rs` stay as they are.
 
 use std::fmt;
 

@@ -41,7 +41,7 @@ use std::fmt;
 
 use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 
-/// Other nodes look for these words in the reason of a failed start; see [`super::reported_wal`].
+/// Older nodes look for these words in the reason of a failed start; see `compat/older_nodes.rs`.
 pub(super) const HAS_DIVERGED: &str = "it has diverged";
 
 /// The WAL of the local instance.

@@ -3,7 +3,7 @@
 use super::CALL;
 use crate::agent::context::{Context, Outcome};
 use crate::cluster::reason_kinds;
-use crate::ocf::Action;
+use crate::ocf::{Action, exit_reason};
 use crate::policy::reason_kind::{Reason, ReasonKind};
 use crate::types::Failure;
 
@@ -19,15 +19,14 @@ pub(crate) fn note(cx: &Context, kind: ReasonKind, failure: Failure) -> Failure 
 /// gets one only if a kind was noted, since a failover may be waiting for its result.
 pub(crate) fn publish_for_failure(cx: &Context, action: Action, outcome: &Outcome) {
     let Err(failure) = outcome else { return };
-    let text = failure.to_string();
     let noted = cx.last_refusal.lock().ok().and_then(|mut noted| noted.take());
     let kind = match noted {
         // The action may have got over that refusal, and failed for another reason.
-        Some(noted) if text.contains(&noted.text) => noted.kind,
+        Some(noted) if failure.to_string().contains(&noted.text) => noted.kind,
         Some(_) | None if action == Action::Start => ReasonKind::Other,
         Some(_) | None => return,
     };
-    publish(cx, &Reason { kind, text });
+    publish(cx, &Reason { kind, text: exit_reason(failure) });
 }
 
 pub(crate) fn publish(cx: &Context, reason: &Reason) {
