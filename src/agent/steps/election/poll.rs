@@ -86,7 +86,10 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
 
 fn carry_out(cx: &Context, decision: Decision, candidate: &NodeName) -> Result<(), Failure> {
     match decision {
-        Decision::Leave(_) => Ok(()),
+        Decision::Leave(why) => {
+            log::debug!("election of {candidate}: this node leaves the decision to another: {why:?}");
+            Ok(())
+        }
         Decision::Allow(verdict) => {
             log_verdict(cx, &verdict, candidate);
             Ok(())

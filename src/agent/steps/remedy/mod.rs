@@ -7,6 +7,7 @@
 //!
 //! Elsewhere a standby is restarted only
 //!
+//! - for a rewind or a clone, in `rejoin::repair` and below, without those conditions;
 //! - on an administrator's request, in `change::restart`;
 //! - with other options, during its own start or promotion, in `server::relaunch`;
 //! - by Pacemaker, after a failed monitor: see `server::liveness`, and `monitor` for a recovery that is stuck.

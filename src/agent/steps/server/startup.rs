@@ -49,7 +49,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
         let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
         if is_down && launched.server.is_none() && !launched.is_compared {
             takeover::await_volumes(cx, check)?;
-            refuse_unfinished_restore(cx, check)?;
+            refuse_recovery_signal(cx, check)?;
             match rejoin::entry::prepare(cx)? {
                 Preparation::UnderWay => return Ok(()),
                 Preparation::Launch(overrides) => launched.overrides = launched.overrides.or(overrides),
@@ -123,7 +123,7 @@ fn defer_to_upgrade(cx: &Context) -> Result<(), Failure> {
 
 /// Refuses a backup restored with `recovery.signal`: it would become a standby instead of reaching its recovery
 /// target, which is an administrator's decision. For a server that was just running, the file is only a leftover.
-fn refuse_unfinished_restore(cx: &Context, check: Check) -> Result<(), Failure> {
+fn refuse_recovery_signal(cx: &Context, check: Check) -> Result<(), Failure> {
     if check == Check::Nothing || !signal_file::has_recovery_signal(cx.instance()) {
         return Ok(());
     }
