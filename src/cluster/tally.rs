@@ -28,8 +28,7 @@ pub(crate) fn mark_counted(cluster: &Cluster, nodes: &[NodeName], deadline: Dead
     attributes::set_on_each(cluster, &TALLY, Some(&Mark::Counted), nodes, deadline).into_iter().collect()
 }
 
-/// Stops waiting for the nodes that have not voted since the last refusal, until they do.
-pub(crate) fn forget_counted(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
-    let nodes = read(cluster, deadline)?.counted;
-    attributes::set_on_each(cluster, &TALLY, None, &nodes, deadline).into_iter().collect()
+/// Stops waiting for new votes of these nodes. If Pacemaker notifies one node at a time, they may not be asked again.
+pub(crate) fn forget(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
+    attributes::set_on_each(cluster, &TALLY, None, nodes, deadline).into_iter().collect()
 }

@@ -91,6 +91,11 @@ pub(crate) fn is_settled(vote: &Vote) -> bool {
     matches!(vote, Vote::At(reach) if reach.serves && reach.to_replay == 0 && !reach.replaying && reach.unfit.is_none())
 }
 
+/// Whether only a new vote of this node can end the wait for it: `election_timeout` does not apply to a replay.
+pub(crate) fn needs_new_vote(node: &NodeName, ballots: &Ballots) -> bool {
+    matches!(vote_of(node, ballots), Vote::At(reach) if reach.replaying)
+}
+
 /// Whether this node may leave its refusal to one that has yet to vote again. It may not if the other node could miss
 /// the reason: only the candidate judges by its own agent, by its own role as a primary, and by the clock that
 /// `promote` will use.

@@ -549,6 +549,25 @@ fn a_refusal_is_not_repeated_before_the_other_nodes_have_voted_again() {
 }
 
 #[test]
+fn a_voter_that_was_replaying_is_asked_again_after_a_lost_notification() {
+    let Failover { cluster, best, behind, .. } = failover();
+    let (attributes, wrong) = (&cluster.attributes, Promotion::new(&behind, &["srv2", "srv3"]));
+    wrong.announce(&[&best]);
+    attributes
+        .set_paper("srv2", &format!("vote srv2,srv3 1 {} replay=900000000 serves=no replaying=yes", end_of(&best)));
+    let scores_after = |voter: &Node| {
+        attributes.set_score("srv3", "1");
+        wrong.announce(&[voter]);
+        attributes.scores()
+    };
+    assert_eq!(scores_after(&behind), format!("srv3={NEVER}"));
+    assert_eq!(scores_after(&behind), "srv3=1");
+    wrong.promote().expect_code(1);
+    assert_eq!(scores_after(&behind), "srv3=1", "a refusal would cancel the notification of srv2");
+    assert_eq!(scores_after(&best), "srv2=1002 srv3=1");
+}
+
+#[test]
 fn a_voter_whose_notifications_begin_to_fail_costs_one_failed_promotion() {
     let Failover { cluster, best, behind, .. } = failover();
     let (attributes, promotion) = (&cluster.attributes, Promotion::new(&behind, &["srv2", "srv3"]));

@@ -6,7 +6,7 @@ use crate::agent::notes::Notes;
 use crate::cluster::reports::read_reachability;
 use crate::cluster::{members, scores, state, tally};
 use crate::parameters::Parameters;
-use crate::policy::election::ballots::Ballots;
+use crate::policy::election::ballots::{Ballots, needs_new_vote};
 use crate::policy::election::count::Round;
 use crate::policy::election::patience::{DELIVERY, Noted, begin, is_over, times_picked, voters};
 use crate::policy::election::round::{Decision, Facts, Notification, Pick, Step, Tally, next};
@@ -144,9 +144,17 @@ fn tally_with_own_vote(cx: &Context, own: &NodeName) -> Tally {
 /// failure in every round.
 pub(crate) fn stop_waiting_for_new_votes(cx: &Context) {
     if cx.request.in_cluster() {
-        let forgotten = tally::forget_counted(cx.cluster(), cx.deadline());
-        forgotten.unwrap_or_else(|error| log::warn!("election: cannot stop waiting for new votes: {error}"));
+        forget_counted(cx).unwrap_or_else(|error| log::warn!("election: cannot stop waiting for new votes: {error}"));
     }
+}
+
+fn forget_counted(cx: &Context) -> Result<(), Failure> {
+    let mut nodes = tally::read(cx.cluster(), cx.deadline())?.counted;
+    if !nodes.is_empty() {
+        let ballots = cx.records().ballots()?;
+        nodes.retain(|node| !needs_new_vote(node, &ballots));
+    }
+    Ok(tally::forget(cx.cluster(), &nodes, cx.deadline())?)
 }
 
 /// Pacemaker lists an unmanaged instance in the notifications, but sends it none.
