@@ -106,6 +106,11 @@ pub(in crate::instance) fn refuse_unmovable(home: &Path) -> Result<(), String> {
     Move { data: home, kept: None, outside: &outside::find(home)?.0, list: "" }.refuse_what_cannot_be_moved()
 }
 
+/// The same for a rollback, where the other version may have its directory in a tablespace too.
+pub(in crate::instance) fn refuse_unmovable_version(home: &Path) -> Result<(), String> {
+    Move { data: home, kept: None, outside: &outside::find(home)?.0, list: "" }.refuse_what_a_version_cannot_leave()
+}
+
 /// The mount points that a source may lack, and which `pg_rewind` would then remove.
 pub(in crate::instance) fn mounted_directories(data: &Path) -> Vec<PathBuf> {
     let home = resolve(data);

@@ -106,6 +106,15 @@ impl Move<'_> {
     /// # Errors
     /// When one of the directories cannot be renamed, with the reason. Nothing is touched.
     pub(in crate::instance) fn refuse_what_cannot_be_moved(&self) -> Result<(), String> {
+        self.refuse_by(refusal)
+    }
+
+    /// The same for an upgrade, which moves only one version's directory out of each tablespace.
+    pub(in crate::instance) fn refuse_what_a_version_cannot_leave(&self) -> Result<(), String> {
+        self.refuse_by(|site| refusal(&Site { foreign: None, ..site.clone() }))
+    }
+
+    fn refuse_by(&self, refusal: impl Fn(&Site) -> Option<String>) -> Result<(), String> {
         let mut all = vec![("the data directory", self.data)];
         for outside in self.outside {
             all.push((outside.link.to_str().unwrap_or_default(), &outside.place));

@@ -62,7 +62,7 @@ pub(crate) fn refuse_unmovable(new: &Instance) -> Result<(), String> {
     if !layout::is_in_use(&home) {
         return Ok(());
     }
-    as_owner(new, move || obstacles::refuse_unmovable(&home).map_err(io::Error::other))
+    as_owner(new, move || obstacles::refuse_unmovable_version(&home).map_err(io::Error::other))
 }
 
 /// The new server has only been a standby on the first timeline. Its promotion skips the IDs that the old version has used.
