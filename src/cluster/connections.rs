@@ -28,12 +28,16 @@ pub(crate) fn give_to(
     attributes::set_on_each(cluster, &CONNECTIONS, Some(list), nodes, deadline).into_iter().collect()
 }
 
-/// A node that has just booted has no list, and may be the last primary itself. It takes those of all other nodes, since
-/// nothing tells which is the newest.
+/// A node that has just booted has no list, and takes those of the others.
 pub(crate) fn given_to(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Connections, ClusterError> {
     if let Some(own) = attributes::value_of(cluster, &CONNECTIONS, node, deadline)? {
         return Ok(own);
     }
+    given_to_any(cluster, deadline)
+}
+
+/// The lists of all nodes together, since nothing tells which is the newest. They may be too long for one answer.
+pub(crate) fn given_to_any(cluster: &Cluster, deadline: Deadline) -> Result<Connections, ClusterError> {
     let lists = attributes::values(cluster, &CONNECTIONS, deadline)?;
     Ok(Connections::merged(lists.into_iter().map(|(_, list)| list)))
 }

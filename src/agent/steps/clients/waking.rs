@@ -61,13 +61,10 @@ fn wake(cx: &Context, server: SocketAddr, mut clients: Clients) -> Result<(), Fa
     let count: usize = clients.values().map(BTreeSet::len).sum();
     log::info!("waking the clients of {count} connections that the last primary had at {server}");
     let mut result = Ok(());
-    for pause in PAUSES_MS.map(Duration::from_millis) {
+    for (round, pause) in PAUSES_MS.map(Duration::from_millis).into_iter().enumerate() {
         sleep(pause);
-        // The last primary's next monitor may list more.
-        if pause > Duration::from_secs(1) {
-            for (host, ports) in own_list(cx).unwrap_or_default().0.remove(&server).unwrap_or_default() {
-                clients.entry(host).or_default().extend(ports);
-            }
+        for (host, ports) in further_list(cx, round, pause).0.remove(&server).unwrap_or_default() {
+            clients.entry(host).or_default().extend(ports);
         }
         if !address::is_local(server.ip()) {
             break;
@@ -75,6 +72,19 @@ fn wake(cx: &Context, server: SocketAddr, mut clients: Clients) -> Result<(), Fa
         result = tickle::send(server, &clients, Deadline::after(STEP));
     }
     result.map_err(Failure::of)
+}
+
+/// The connections to add in this round. The first round reads nothing, because clients wait for it.
+fn further_list(cx: &Context, round: usize, pause: Duration) -> Connections {
+    if round == 1 {
+        // If this node was the last primary itself, only the others have its list. Its next one will replace that.
+        connections::given_to_any(cx.cluster(), Deadline::after(pause)).unwrap_or_default()
+    } else if pause > Duration::from_secs(1) {
+        // The last primary's next monitor may list more.
+        own_list(cx).unwrap_or_default()
+    } else {
+        Connections::default()
+    }
 }
 
 /// At first it runs no program, which would compete with the address's agent.

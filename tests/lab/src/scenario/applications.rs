@@ -33,6 +33,29 @@ pub(super) fn libpq_client_does_not_hang(lab: &Lab) -> Verdict {
     client.assert_none_hangs()
 }
 
+/// The primary's connections end while the address is away, as after a demotion that fails, and it is promoted again. The
+/// list that it has got as a standby knows nothing of them.
+pub(super) fn primary_wakes_its_own_clients(lab: &Lab) -> Verdict {
+    let client = lab.waiting_client()?;
+    client.let_connections_age();
+    switch_over(lab)?;
+    client.assert_none_hangs()?;
+    client.let_connections_age();
+    let primary = &lab.primary()?;
+    let retries = |count: &str| lab.run(primary, &["sysctl", &format!("net.ipv4.tcp_orphan_retries={count}")]);
+    retries("1")?;
+    lab.run(primary, &["pcs", "resource", "disable", "pgsql-vip", "--wait"])?;
+    lab.signal_server(primary, "KILL")?;
+    lab.wait_for_failure("monitor", primary)?;
+    lab.wait_until_idle()?;
+    lab.wait_for_primary_on(primary)?;
+    lab.expect(primary, "while ss -Htn state fin-wait-1 sport 5432 | grep -q .; do sleep 0.2; done", &[0])?;
+    retries("0")?;
+    lab.run(primary, &["pcs", "resource", "enable", "pgsql-vip", "--wait"])?;
+    client.assert_none_hangs()?;
+    lab.assert_only_failure("monitor", primary)
+}
+
 /// The address's stop waits for the promotion's notifications, so none of those may wait for it.
 pub(super) fn address_stopped_after_the_promotion(lab: &Lab) -> Verdict {
     let order = "<rsc_order id='late-stop' first='pgsql-clone' first-action='promote' then='pgsql-vip' \

@@ -271,6 +271,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("switchover_and_back", switchover_and_back::switchover_and_back),
     scenario("doctor_accepts_what_create_makes", operator::doctor::doctor_accepts_what_create_makes),
     scenario("libpq_client_does_not_hang", applications::libpq_client_does_not_hang),
+    scenario("primary_wakes_its_own_clients", applications::primary_wakes_its_own_clients),
     scenario("address_stopped_after_the_promotion", applications::address_stopped_after_the_promotion),
     scenario("slow_address_and_a_silent_standby", applications::slow_address_and_a_silent_standby),
     scenario("drivers_by_the_address", applications::by_the_address::<2, 1>),
