@@ -134,6 +134,8 @@ pub(crate) fn restore_twice(lab: &Lab) -> Verdict {
 }
 
 pub(in crate::scenario) fn accept(lab: &Lab, node: &str) -> Verdict {
+    // The standbys start before there is a primary, so each is confined to its timeline at first.
+    lab.nodes().iter().filter(|other| *other != node).for_each(|other| lab.expect_restart(other));
     assert_says(&lab.expect(node, "pgbaton restore --accept --dry-run", &[0])?, &["crm_attribute"])?;
     assert_says(&confirmed(lab, node, example("--accept")?, 0)?, &[&format!("{node} is the primary")])
 }
