@@ -289,7 +289,8 @@ campaign-lasting: lab-ready
 
 # The commits that clusters may be running, the newest first. The scenarios that upgrade begin with RELEASED; only they need
 # git's history. Each commit is built once, and without LTO, which would take minutes.
-RELEASES = ad022d19ffc1a24251210d36f01d1c60ef3d5c6b d3ef7e23110d4540355e9fad940bb91bfb5b0d55 \
+RELEASES = af1617cc74aa71be29524e55beb347be57af769a \
+	ad022d19ffc1a24251210d36f01d1c60ef3d5c6b d3ef7e23110d4540355e9fad940bb91bfb5b0d55 \
 	3632df2c2b597c2b4682ab4416b1ab9ba7eb079c 5096902f17f17606f9c1714178570f84397e8f85 \
 	1f3711a0e99edf11011e85782693ac10e56e0419 7e316e0ab39c53f4b74e434fd55429ee673513ea
 RELEASED = $(firstword $(RELEASES))
