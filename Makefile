@@ -309,6 +309,8 @@ lab-upgrades:
 # SCENARIOS="cold_start ..." runs these only, and EXCEPT leaves some out; `$(LAB) scenario --list` names them.
 # Each of the SHARDS gets a lab, and all run at once: a scenario waits much of its time.
 LABS ?= 2
+# That one begins with Debian 12's packages, so the matrix has it.
+EXCEPT ?= $(if $(SCENARIOS)$(filter bookworm,$(LAB_SUITE)),,major_upgrade_of_debians_packages)
 SHARDS ?= $(addsuffix /$(LABS),$(shell seq $(LABS)))
 lab-scenarios: lab-ready
 	$(if $(UPGRADES),@$(MAKE) --no-print-directory lab-released)

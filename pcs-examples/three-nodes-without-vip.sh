@@ -15,9 +15,9 @@ set -euo pipefail
 
 CLUSTER=${CLUSTER:-pgcluster}
 NODES=${NODES:-"srv1 srv2 srv3"}
-BINDIR=${BINDIR:-/usr/lib/postgresql/15/bin}
-PGDATA=${PGDATA:-/var/lib/postgresql/15/main}
-# Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/15/main/postgresql.conf"
+BINDIR=${BINDIR:-/usr/lib/postgresql/17/bin}
+PGDATA=${PGDATA:-/var/lib/postgresql/17/main}
+# Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/17/main/postgresql.conf"
 START_OPTS=${START_OPTS:-}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
 # One fence device per node; %n stands for the node's name.

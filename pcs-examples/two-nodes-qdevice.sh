@@ -14,9 +14,9 @@ QNETD=${QNETD:-witness}
 # The address that clients connect to: it follows the primary.
 VIP=${VIP:-192.0.2.100}
 VIP_PREFIX=${VIP_PREFIX:-24}
-BINDIR=${BINDIR:-/usr/lib/postgresql/15/bin}
-PGDATA=${PGDATA:-/var/lib/postgresql/15/main}
-# Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/15/main/postgresql.conf"
+BINDIR=${BINDIR:-/usr/lib/postgresql/17/bin}
+PGDATA=${PGDATA:-/var/lib/postgresql/17/main}
+# Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/17/main/postgresql.conf"
 START_OPTS=${START_OPTS:-}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
 # One fence device per node; %n stands for the node's name.

@@ -34,9 +34,9 @@ BOOTH_EXPIRE=${BOOTH_EXPIRE:-120}
 BOOTH_ACQUIRE_AFTER=${BOOTH_ACQUIRE_AFTER:-240}
 BOOTH_TIMEOUT=${BOOTH_TIMEOUT:-5}
 DEMOTE_TIMEOUT=${DEMOTE_TIMEOUT:-120}
-BINDIR=${BINDIR:-/usr/lib/postgresql/15/bin}
-PGDATA=${PGDATA:-/var/lib/postgresql/15/main}
-# Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/15/main/postgresql.conf"
+BINDIR=${BINDIR:-/usr/lib/postgresql/17/bin}
+PGDATA=${PGDATA:-/var/lib/postgresql/17/main}
+# Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/17/main/postgresql.conf"
 START_OPTS=${START_OPTS:-}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
 # One fence device per node; %n stands for the node's name.

@@ -38,10 +38,7 @@ jobs:
       - uses: ./.github/actions/rust
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo git config --system --add safe.directory "$PWD"
-      # That scenario needs nodes with Debian 12, whose glibc is too old for programs that are built here.
-      - run: |
-          sudo env "PATH=$RUST_BIN:$PATH" make ${{ matrix.part }} "LAB_MIRROR=$LAB_MIRROR" \
-            EXCEPT=major_upgrade_of_debians_packages
+      - run: sudo env "PATH=$RUST_BIN:$PATH" make ${{ matrix.part }} "LAB_MIRROR=$LAB_MIRROR"
       - if: failure()
         run: |
           sudo tar --create --gzip --file evidence.tar.gz --ignore-failed-read --directory target/lab \

@@ -18,7 +18,7 @@ use crate::types::Failure;
 ///
 /// Run it as root or as the owner of the instance. See pgbaton-rejoin(7).
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  pgbaton abandon /var/lib/postgresql/15/main")]
+#[command(after_help = "Example:\n  pgbaton abandon /var/lib/postgresql/17/main")]
 pub struct Arguments {
     /// The data directory; the resource must be stopped on this node
     data: PathBuf,

@@ -36,7 +36,7 @@ parameters! {
         reloadable: false,
         short: "Directory of PostgreSQL's programs",
         long: "The directory of `postgres`, `pg_ctl`, `pg_controldata`, `pg_waldump`, `psql`, `pg_rewind` and \
-            `pg_basebackup`. On Debian this is, for example, `/usr/lib/postgresql/15/bin`.",
+            `pg_basebackup`. On Debian this is, for example, `/usr/lib/postgresql/17/bin`.",
         worker: true,
     }
 
@@ -115,7 +115,7 @@ parameters! {
         reloadable: false,
         short: "Additional options for the server",
         long: "Additional options for the server, for example `-c \
-            config_file=/etc/postgresql/15/main/postgresql.conf`. Quotes group words, and nothing is expanded. The \
+            config_file=/etc/postgresql/17/main/postgresql.conf`. Quotes group words, and nothing is expanded. The \
             server also gets the variables from Debian's `environment` file next to that configuration file, and no \
             others.",
         worker: true,

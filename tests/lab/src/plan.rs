@@ -22,8 +22,9 @@ pub(crate) const BARE: &str = "bare";
 pub(crate) const PGBATON: &str = "ocf:pgbaton:postgresql";
 /// What `pgbaton create` and the examples set.
 const TOKEN: u64 = 1000;
-/// On another distribution. The nodes run programs that were built on the machine, so their glibc must not be older.
-const SUITE_ELSEWHERE: &str = "trixie";
+/// Debian 13.
+const USUAL_SUITE: &str = "trixie";
+const OLDER_SUITES: [&str; 2] = ["bullseye", "bookworm"];
 const FIRST_NODE: usize = 11;
 const WITNESS: usize = 50;
 const FIRST_MACHINE: usize = 150;
@@ -279,12 +280,14 @@ pub(crate) fn token() -> Result<u64> {
     text.parse().or_else(|_| unexpected(format!("LAB_TOKEN is '{text}'; give a number of milliseconds")))
 }
 
-/// The release of Debian that the nodes run: the machine's own, unless LAB_SUITE names another.
+/// The release of Debian that the nodes run, unless LAB_SUITE names another. They run programs that were built on the
+/// machine, so on a newer Debian they get its own, whose glibc is not older.
 pub(crate) fn suite() -> Result<String> {
     if let Ok(suite) = std::env::var("LAB_SUITE") {
         return Ok(suite);
     }
-    Ok(own_suite()?.unwrap_or_else(|| SUITE_ELSEWHERE.to_owned()))
+    let newer = own_suite()?.filter(|own| !OLDER_SUITES.contains(&own.as_str()));
+    Ok(newer.unwrap_or_else(|| USUAL_SUITE.to_owned()))
 }
 
 /// The release of Debian that this machine runs, if it runs one.

@@ -18,7 +18,7 @@ use crate::{package, paths};
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
 const HEADING: &str = "\n## Three nodes in five minutes\n";
 /// The version of PostgreSQL that the README is written for.
-pub(super) const MAJOR: &str = "15";
+pub(super) const MAJOR: &str = "17";
 const STEP_LIMIT: Duration = Duration::from_secs(400);
 /// Runs the commands `$1`, and types `$2` when they ask.
 const SHELL: &str = r#"bash -euo pipefail -c "$1" <<<"$2""#;
