@@ -19,6 +19,8 @@ mod empty_data_directory;
 mod encrypted;
 mod fencing;
 mod gone_for_good;
+mod guide;
+mod installed_by_cargo;
 mod journal;
 mod layouts;
 mod life_of_a_large_database;
@@ -820,6 +822,11 @@ pub(crate) const ALL: &[Scenario] = &[
     on_these_machines("create_sbd_with_crmsh", fencing::create::with_crmsh, fencing::create::THREE_WITH_WITNESS),
     Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_two_sites", layouts::two_sites) },
     Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_a_site_later", layouts::second_site_later) },
+    Scenario { nodes: Some(readme_from_bare_machines::NODES), ..on_bare_machines("the_guide", guide::the_guide) },
+    Scenario {
+        nodes: Some(readme_from_bare_machines::NODES),
+        ..on_bare_machines("installed_by_cargo", installed_by_cargo::installed_by_cargo)
+    },
     Scenario { nodes: Some(setup::FIVE), ..on_bare_machines("nodes_come_and_go", setup::nodes_come_and_go) },
     Scenario {
         nodes: Some(readme_from_bare_machines::NODES),

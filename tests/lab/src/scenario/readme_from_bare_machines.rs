@@ -28,9 +28,14 @@ pub(super) const PASSWORDS: &str = r#"export PGBATON_CLUSTER_PASSWORD='cluster: 
 
 /// Types all up to the switchover, and gives back the commands for that.
 pub(super) fn set_up(lab: &Lab) -> Result<String> {
+    install(lab)?;
+    create_cluster(lab)
+}
+
+/// The same where pgbaton is installed.
+pub(super) fn create_cluster(lab: &Lab) -> Result<String> {
     let readme = readme()?.replace(MAJOR, &lab.plan.postgresql.major.to_string());
     let [setup, switchover] = blocks(&readme)?;
-    install(lab)?;
     type_in(lab, setup, "")?;
     lab.wait_for_full_strength()?;
     lab.assert_primary("srv1")?;
