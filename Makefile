@@ -17,6 +17,7 @@
 ##   test-properties  the property tests with a new seed, which is printed; SEED repeats one
 ##   lab-scenarios    all scenarios; SCENARIOS="a b" picks some, SHORT=1 those of make test;
 ##                    LABS=2 run at once, SHARDS=3/8 runs one share, RESUME=1 skips what has passed
+##   transcripts      runs the scenarios that the manual has transcripts of, and rewrites those
 ##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 ##   lab-faults       20 random faults of a fixed seed
 ##   lab-campaigns    all campaigns of make test-long, and the scenarios that only repeat others
@@ -194,6 +195,12 @@ lint: has-cargo
 		else echo "make lint: SKIPPED the build with Rust $(MSRV); it needs: rustup toolchain install $(MSRV)" >&2; fi
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; \
 		else echo "make lint: SKIPPED the check of licences and sources; it needs: cargo install cargo-deny" >&2; fi
+
+.PHONY: transcripts
+transcripts: lab-ready
+	@$(MAKE) --no-print-directory lab-scenarios SCENARIOS="$$($(LAB) transcripts --list | xargs)"
+	$(LAB) transcripts
+	@$(MAKE) --no-print-directory man
 
 .PHONY: docs man
 docs: has-cargo

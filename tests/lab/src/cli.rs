@@ -104,6 +104,12 @@ pub(crate) enum Order {
     DemoSites(WishArgs),
     /// Show which issues of status the scenarios have provoked, and whose command they have typed
     Advice,
+    /// Write what the scenarios' commands have last printed into the manual's transcripts
+    Transcripts {
+        /// Only show the names of those scenarios
+        #[arg(long)]
+        list: bool,
+    },
     /// Run the named scenarios, or all
     Scenario {
         /// Show the names
@@ -196,6 +202,10 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
             let _lock = Lock::take()?;
             demo::show_sites(&wish.try_into()?)?;
         }
+        Order::Transcripts { list: true } => {
+            crate::transcripts::scenarios()?.iter().for_each(|name| println!("{name}"))
+        }
+        Order::Transcripts { list: false } => crate::transcripts::write_into_manual()?,
         Order::Advice => return scenario::report_advice(),
         Order::Scenario { list: true, choice, .. } => scenario::list(&choice)?,
         Order::Scenario { choice, wish, .. } => {

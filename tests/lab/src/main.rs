@@ -22,6 +22,7 @@ mod run;
 mod sandbox;
 mod scenario;
 mod switch;
+mod transcripts;
 mod wait;
 
 use std::process::ExitCode;

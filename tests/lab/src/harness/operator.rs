@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::Lab;
 use crate::error::{Result, unexpected};
 use crate::run::Output;
+use crate::transcripts;
 use crate::wait::{self, Seen};
 
 /// Longer than any command waits by default in the lab.
@@ -15,7 +16,9 @@ const LIMIT: Duration = Duration::from_secs(240);
 impl Lab {
     /// Types a line into root's shell.
     pub(crate) fn type_in(&self, node: &str, line: &str) -> Result<Output> {
-        self.try_run(node, &["bash", "-c", line], LIMIT)
+        let output = self.try_run(node, &["bash", "-c", line], LIMIT)?;
+        transcripts::record(node, line, &output);
+        Ok(output)
     }
 
     /// Types a line that has to end with one of these codes and keep to 100 columns. Gives back stdout, then stderr.

@@ -93,6 +93,8 @@ use crate::node::power_cut::Disks;
 use crate::postgresql::{TWO_RELEASES, TWO_SERVERS};
 
 pub(crate) use advice_report::report as report_advice;
+#[cfg(test)]
+pub(crate) use runner::exists;
 pub(crate) use runner::{Choice, list, run};
 
 /// What a scenario comes to: nothing to say, or what went otherwise than told.

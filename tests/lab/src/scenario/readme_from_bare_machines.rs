@@ -13,7 +13,7 @@ use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
 use crate::plan::VIP;
-use crate::{package, paths};
+use crate::{package, paths, transcripts};
 
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
 const HEADING: &str = "\n## Three nodes in five minutes\n";
@@ -125,6 +125,7 @@ pub(super) fn type_in(lab: &Lab, block: &str, answer: &str) -> Result<()> {
 fn type_on(lab: &Lab, node: &str, commands: &str, answer: &str) -> Result<()> {
     let output =
         lab.try_run(node, &["bash", "-c", &format!("{PASSWORDS}\n{SHELL}"), "readme", commands, answer], STEP_LIMIT)?;
+    transcripts::record(node, commands, &output);
     match output.code {
         0 => Ok(()),
         code => unexpected(format!("exit code {code} on {node} of\n{commands}\n{}{}", output.stdout, output.stderr)),

@@ -14,7 +14,7 @@ use crate::cluster::build::{self, Wish};
 use crate::cluster::instances;
 use crate::error::{Error, Result, unexpected};
 use crate::harness::{Lab, evidence, full_strength, proof};
-use crate::paths;
+use crate::{paths, transcripts};
 
 #[derive(Debug, Args)]
 pub(crate) struct Choice {
@@ -117,6 +117,11 @@ fn find(name: &str) -> Result<Scenario> {
     found.ok_or_else(|| Error::Unexpected(format!("no scenario '{name}'; `lab scenario --list` shows them")))
 }
 
+#[cfg(test)]
+pub(crate) fn exists(name: &str) -> bool {
+    find(name).is_ok()
+}
+
 fn is_shared(scenario: &Scenario, lab: &Lab) -> bool {
     !(scenario.spoils || scenario.bare || scenario.upgrades || lab.is_spoilt())
 }
@@ -124,6 +129,7 @@ fn is_shared(scenario: &Scenario, lab: &Lab) -> bool {
 /// Tells the story on a cluster at full strength; what is left of a failure is kept.
 fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>, left: Left, entry: &mut Entry) -> Result<Lab> {
     let start = Instant::now();
+    transcripts::forget();
     let lab = prepare(scenario, wish, released, left)?;
     let begin = lab.mark_logs().unwrap_or_default();
     entry.setup_seconds = start.elapsed().as_secs_f32();
@@ -138,6 +144,7 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>, left: Left
     let Err(reason) = verdict else {
         let advice = lab.advice();
         (entry.provoked, entry.typed) = (advice.provoked, advice.typed);
+        transcripts::keep(scenario.name)?;
         return Ok(lab);
     };
     let kept = evidence::keep(&lab, scenario.name, &reason.to_string())?;

@@ -17,7 +17,10 @@ pub(in crate::scenario) const TIME: &str = "2026-03-14 09:25:00+01";
 /// The page's first example with these words.
 pub(in crate::scenario) fn example(words: &str) -> Result<&'static str> {
     let blocks = PAGE.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
-    let found = blocks.map(|(_, text)| text.trim()).find(|text| text.contains(words));
+    let found = blocks
+        .filter(|(language, _)| *language != "console")
+        .map(|(_, text)| text.trim())
+        .find(|text| text.contains(words));
     found.map_or_else(|| unexpected(format!("the page has no example with '{words}'")), Ok)
 }
 
