@@ -302,7 +302,7 @@ RELEASES = af1617cc74aa71be29524e55beb347be57af769a \
 	1f3711a0e99edf11011e85782693ac10e56e0419 7e316e0ab39c53f4b74e434fd55429ee673513ea
 RELEASED = $(firstword $(RELEASES))
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
-UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes drain_a_released_node,$(SCENARIOS)),$(if $(SHORT),,yes))
+UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade upgrade_with_a_backlog sync_upgrade sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes drain_a_released_node,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
 	@test -f $(RELEASED_TREE)/*.deb || CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \

@@ -730,6 +730,11 @@ pub(crate) const ALL: &[Scenario] = &[
         fresh: true,
         ..scenario("pgbouncer_beside_released_nodes", operator::pgbouncer::beside_released_nodes)
     },
+    Scenario {
+        upgrades: true,
+        fresh: true,
+        ..scenario("upgrade_with_a_backlog", operator::archive::across_an_upgrade)
+    },
     Scenario { upgrades: true, fresh: true, ..scenario("sync_upgrade", sync::versions::upgrade) },
     Scenario {
         upgrades: true,

@@ -8,7 +8,8 @@ use crate::harness::Lab;
 use crate::harness::sites::{demand, eventually};
 use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
-use crate::wait;
+use crate::scenario::upgrade_and_downgrade::{assert_all_was_read, packages};
+use crate::{package, wait};
 
 const LIMIT: Duration = Duration::from_secs(120);
 const PLAIN: &str = "/var/lib/archive/plain";
@@ -24,13 +25,7 @@ pub(crate) fn with_pgbackrest(lab: &Lab) -> Verdict {
 
 /// The command of PostgreSQL's manual, which refuses a file that is there already.
 pub(crate) fn with_cp(lab: &Lab) -> Verdict {
-    lab.run(&lab.primary()?, &["sh", "-ec", &format!("rm -rf {PLAIN}; install -d -o postgres {PLAIN}")])?;
-    lab.record_senders()?;
-    use_commands(
-        lab,
-        &format!("recorded %p \"test ! -f {PLAIN}/%f && cp %p {PLAIN}/%f\""),
-        &format!("cp {PLAIN}/%f %p"),
-    )?;
+    use_cp(lab)?;
     lab.use_sync(Rule::Any(1), &[("sync", "on"), ("rejoin", "clone")])?;
     let backup = format!("cd /; runuser -u postgres -- pg_basebackup --checkpoint=fast -D {PLAIN}/backup");
     lab.expect(&lab.primary()?, &backup, &[0])?;
@@ -44,6 +39,58 @@ pub(crate) fn with_cp(lab: &Lab) -> Verdict {
     let failures = lab.sql(&next, "select failed_count from pg_stat_archiver")?;
     demand(failures == "0", format!("the archiver has failed {failures} times after a switchover"))?;
     lose_primary_and_restore(lab, &format!("{} --command 'cp -a {PLAIN}/backup/. %p'", example("--latest")?))
+}
+
+/// The archive is away during a switchover and the upgrade that follows, and again around the downgrade.
+pub(crate) fn across_an_upgrade(lab: &Lab) -> Verdict {
+    let (released, current) = packages(lab)?;
+    use_cp(lab)?;
+    let install = |deb| lab.nodes().iter().try_for_each(|node| package::install(node, deb));
+
+    build_backlog(lab)?;
+    switch_over(lab)?;
+    build_backlog(lab)?;
+    install(current)?;
+    end_backlog(lab)?;
+
+    build_backlog(lab)?;
+    switch_over(lab)?;
+    // The manual has a downgrade wait for the files that are set aside, but not for the primary's own.
+    end_backlog(lab)?;
+    build_backlog(lab)?;
+    install(released)?;
+    end_backlog(lab)?;
+    lab.nodes().iter().try_for_each(|node| assert_all_was_read(lab, node))?;
+    lab.assert_no_failures()
+}
+
+fn switch_over(lab: &Lab) -> Verdict {
+    lab.switch_over_to(&lab.a_standby()?)?;
+    lab.wait_for_full_strength()
+}
+
+fn build_backlog(lab: &Lab) -> Verdict {
+    lab.nodes().iter().try_for_each(|node| lab.run(node, &["touch", "/run/lags"]).map(drop))?;
+    let primary = lab.primary()?;
+    (0..3).try_for_each(|_| complete_segment(lab, &primary).map(drop))?;
+    demand(lab.unarchived_files()?.len() >= 3, "there is no backlog".to_owned())
+}
+
+fn end_backlog(lab: &Lab) -> Verdict {
+    lab.nodes().iter().try_for_each(|node| lab.run(node, &["rm", "/run/lags"]).map(drop))?;
+    complete_segment(lab, &lab.primary()?)?;
+    wait::until_true("an archive that has every file", 2 * LIMIT, || Ok(lab.unarchived_files()?.is_empty()))?;
+    lab.assert_rules_of_the_archive()
+}
+
+fn use_cp(lab: &Lab) -> Verdict {
+    lab.run(&lab.primary()?, &["sh", "-ec", &format!("rm -rf {PLAIN}; install -d -o postgres {PLAIN}")])?;
+    lab.record_senders()?;
+    use_commands(
+        lab,
+        &format!("recorded %p \"test ! -f {PLAIN}/%f && cp %p {PLAIN}/%f\""),
+        &format!("cp {PLAIN}/%f %p"),
+    )
 }
 
 fn use_commands(lab: &Lab, archive: &str, restore: &str) -> Verdict {
