@@ -124,7 +124,10 @@ fn pcs_accepts_the_agent_and_takes_its_operations() {
         ]);
         output_of(&mut pcs)
     };
-    let (accepted, text) = create(&cib, &["pgsql", "ocf:pgbaton:postgresql", "pgdata=/srv/pgsql"]);
+    // pcs 0.12 has the agent validate the parameters.
+    let node = Cluster::new().node("sandbox");
+    let (pgdata, programs) = (format!("pgdata={}", node.data.display()), format!("bindir={}", bindir().display()));
+    let (accepted, text) = create(&cib, &["pgsql", "ocf:pgbaton:postgresql", &pgdata, &programs]);
     assert!(accepted, "{text}");
     // pcs 0.12 has warnings for any agent.
     let (_, of_any) = create(&empty_cluster(public_directory().path()), &["other", "ocf:pacemaker:Stateful"]);
