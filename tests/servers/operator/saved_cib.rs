@@ -4,6 +4,9 @@ use std::process::{Command, Output};
 
 use pgbaton::cluster::cib::Cib;
 
+use crate::support::node::run;
+use crate::support::report_skipped;
+
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/indirect-cib.xml");
 
 fn pgbaton(command: &str, file: &str) -> Output {
@@ -13,11 +16,16 @@ fn pgbaton(command: &str, file: &str) -> Output {
 #[test]
 fn attributes_have_the_values_that_crm_resource_prints() {
     let definition = Cib::parse(&std::fs::read_to_string(FILE).unwrap()).unwrap().definition("db").unwrap();
+    let version = run(Command::new("crm_resource").arg("--version"));
     for (pairs, option, names) in [
         (&definition.values, "--quiet", "pgport pguser rejoin follow maxlag keep_aside slots"),
         (&definition.meta, "--meta", "notify migration-threshold"),
     ] {
         for name in names.split(' ') {
+            if name == "slots" && version.starts_with("Pacemaker 3.0.0\n") {
+                report_skipped("crm_resource 3.0.0 does not find the set that an id-ref names");
+                continue;
+            }
             let told =
                 Command::new("crm_resource").args(["-r", "db", option, "-g", name]).env("CIB_file", FILE).output();
             let told = String::from_utf8(told.unwrap().stdout).unwrap();
