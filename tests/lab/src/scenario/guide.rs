@@ -9,6 +9,7 @@ use crate::harness::Lab;
 use crate::harness::operator::assert_says;
 use crate::wait;
 
+const ADMIT: &str = "pgbaton hba add 'host shop app 198.51.100.0/24 scram-sha-256'";
 const LIMIT: Duration = Duration::from_secs(120);
 
 pub(super) fn the_guide(lab: &Lab) -> Verdict {
@@ -16,8 +17,11 @@ pub(super) fn the_guide(lab: &Lab) -> Verdict {
     let client = lab.patient_client()?;
     client.wait_for_rows(50)?;
     // The client's rule was added by hand, which each node reports only at its next monitor.
-    lab.wait_for_grade("srv1", &["hba"], "ok")?;
-    when_well(lab, "srv1", "pgbaton hba add 'host shop app 198.51.100.0/24 scram-sha-256' --yes")?;
+    wait::until_true("the nodes' reports of their rules", LIMIT, || {
+        let checked = lab.type_in("srv1", &format!("{ADMIT} --dry-run"))?;
+        Ok(checked.code == 0 && !(checked.stdout + &checked.stderr).contains("other rules"))
+    })?;
+    when_well(lab, "srv1", &format!("{ADMIT} --yes"))?;
     lab.expect_drill("srv2");
     when_well(lab, "srv1", "pgbaton drill srv2 --yes")?;
     switch_over(lab)?;
