@@ -1,12 +1,14 @@
 //! A standby connects to the new primary when the address arrives there, however long PostgreSQL would wait.
 
+use std::io;
 use std::net::TcpListener;
+use std::os::unix::net::UnixStream;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen};
-use crate::support::processes::await_titled;
 use crate::support::rejoin::promote;
 use crate::support::transition::Promotion;
 
@@ -27,13 +29,13 @@ fn without_primary(address: &str) -> (Arc<Cluster>, Vec<Node>) {
 }
 
 /// Promotes srv2, which listens at the address only after the notifications.
-fn promote_and_move(standbys: &[Node], address: &str, settings: &str) {
+fn promote_and_move(standbys: &[Node], address: &str) {
     let (new, other) = (&standbys[0], &standbys[1]);
     let promotion = Promotion::new(new, &["srv2", "srv3"]);
     promotion.announce(&[new, other]);
     promotion.promote().expect_code(0);
     new.stop_fast();
-    new.configure(&format!("listen_addresses = '{address}'\n{settings}"));
+    new.configure(&format!("listen_addresses = '{address}'"));
     new.write("pg_hba.conf", "local all all trust\nhost replication all 127.0.0.0/8 trust\n");
     promotion.conclude(other);
     new.launch();
@@ -43,7 +45,7 @@ fn promote_and_move(standbys: &[Node], address: &str, settings: &str) {
 #[test]
 fn a_standby_does_not_wait_for_its_retry_interval() {
     let (_cluster, standbys) = without_primary("127.0.7.1");
-    promote_and_move(&standbys, "127.0.7.1", "");
+    promote_and_move(&standbys, "127.0.7.1");
     standbys[0].await_streaming("srv3");
 }
 
@@ -53,22 +55,40 @@ fn a_standby_gives_up_its_connection_to_the_former_node() {
     let (_cluster, standbys) = without_primary("127.0.7.2");
     let _silent = former.accept().unwrap();
     drop(former);
-    promote_and_move(&standbys, "127.0.7.2", "");
+    promote_and_move(&standbys, "127.0.7.2");
     standbys[0].await_streaming("srv3");
+}
+
+/// Gives the node this address, at which a login takes 3 s. Counts the logins; a mere probe sends nothing.
+fn slow_address(address: &str, of: &Node) -> Arc<AtomicUsize> {
+    let (listener, socket) = (TcpListener::bind((address, 5999)).unwrap(), of.sockets.join(".s.PGSQL.5999"));
+    let logins = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&logins);
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten().filter(|client| client.peek(&mut [0]).is_ok_and(|n| n > 0)) {
+            counted.fetch_add(1, Ordering::SeqCst);
+            std::thread::sleep(Duration::from_secs(3));
+            let mut server = UnixStream::connect(&socket).unwrap();
+            let (mut requests, mut to_server) = (client.try_clone().unwrap(), server.try_clone().unwrap());
+            std::thread::spawn(move || io::copy(&mut requests, &mut to_server));
+            std::thread::spawn(move || io::copy(&mut server, &mut client));
+        }
+    });
+    logins
 }
 
 /// As among thousands of clients that reconnect.
 #[test]
 fn a_slow_login_is_not_begun_again() {
     let (_cluster, standbys) = without_primary("127.0.7.3");
-    std::thread::scope(|scope| {
-        scope.spawn(|| promote_and_move(&standbys, "127.0.7.3", "pre_auth_delay = 3"));
-        crate::support::wait_until("the address answers", || std::net::TcpStream::connect("127.0.7.3:5999").is_ok());
-        let first = await_titled(&standbys[1].data, "postgres: walreceiver");
-        standbys[0].await_seen(Seen::Primary);
-        standbys[0].await_streaming("srv3");
-        assert_eq!(await_titled(&standbys[1].data, "postgres: walreceiver"), first);
-    });
+    let (new, other) = (&standbys[0], &standbys[1]);
+    let promotion = Promotion::new(new, &["srv2", "srv3"]);
+    promotion.announce(&[new, other]);
+    promotion.promote().expect_code(0);
+    promotion.conclude(other);
+    let logins = slow_address("127.0.7.3", new);
+    new.await_streaming("srv3");
+    assert_eq!(logins.load(Ordering::SeqCst), 1);
 }
 
 #[test]
