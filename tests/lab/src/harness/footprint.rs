@@ -9,8 +9,8 @@ use crate::error::{Error, Result, unexpected};
 use crate::paths;
 use crate::wait::{self, Seen};
 
-/// How often the agent may log the same line between two of Pacemaker's actions on that node. A warning that comes and
-/// goes is logged twice, and a notification may have logged it before.
+/// How often the agent may log the same line between two of Pacemaker's actions on that node, or administrators' commands.
+/// A warning that comes and goes is logged twice, and a notification may have logged it before.
 const SAME_LINE: usize = 3;
 /// The same for the attribute daemon's notice about one of the agent's attributes. Their values follow the cluster's load.
 const SAME_ATTRIBUTE: usize = 20;
@@ -112,6 +112,8 @@ fn read(node: &str, log: &str, start: usize) -> Logged {
             if operation != "monitor" {
                 found.repeats.extend(too_often(std::mem::take(&mut counts)));
             }
+        } else if is_begin_of_command(line) {
+            found.repeats.extend(too_often(std::mem::take(&mut counts)));
         } else if let Some((resource, message)) = message_of_agent(line) {
             let is_asked_to_restart = message.contains("obeying the request") && message.contains(" restart");
             if is_asked_to_restart || REASONS.iter().any(|reason| message.contains(reason)) {
@@ -145,6 +147,11 @@ fn too_often(counts: BTreeMap<String, (usize, usize)>) -> impl Iterator<Item = S
 fn order_of_pacemaker(line: &str) -> Option<(&str, &str)> {
     let (operation, rest) = line.split_once("Requesting local execution of ")?.1.split_once(" operation for ")?;
     Some((operation, rest.split_whitespace().next()?))
+}
+
+/// On any node: `reinit`, for one, makes several nodes log although Pacemaker runs no action.
+fn is_begin_of_command(line: &str) -> bool {
+    line.contains("notice: Setting pgbaton_turn[") && line.contains(" -> holds;")
 }
 
 /// The resource and the message, unless that is of the debug log.
@@ -197,6 +204,9 @@ mod tests {
     fn a_line_may_come_three_times_between_two_actions() {
         let thrice: String = (1..=3).map(|seconds| agent(&format!("srv2 is silent for {seconds} s"))).collect();
         assert_eq!(read("srv1", &[&thrice, DEMOTE, &thrice].concat(), 0), Logged::default());
+        let command =
+            "<29>Jan  5 03:32:25 pacemaker-attrd[83]:  notice: Setting pgbaton_turn[srv2]: asks;1 -> holds;2\n";
+        assert_eq!(read("srv1", &[&thrice, command, &thrice].concat(), 0), Logged::default());
         assert_eq!(read("srv1", &thrice.repeat(2), 0).repeats, ["6 times: pgsql: srv2 is silent for # s"]);
         let notice = "<29>Jan  5 03:32:25 pacemaker-attrd[83]:  notice: Setting pgbaton-pgsql-lag[srv1]: 1 -> 2\n";
         assert_eq!(read("srv1", &notice.repeat(21), 0).repeats, ["21 times: Setting pgbaton-pgsql-lag"]);
