@@ -24,6 +24,10 @@ const ATTEMPTS: usize = 3;
 /// The same for a start, by the examples' `migration-threshold`.
 const MIGRATION_THRESHOLD: usize = 5;
 
+fn attempts(operation: &str) -> usize {
+    if operation == "start" { MIGRATION_THRESHOLD } else { ATTEMPTS }
+}
+
 /// What a scenario's faults explain.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Expected {
@@ -61,7 +65,7 @@ impl Lab {
 
     /// The scenario makes that operation of the agent fail on that node.
     pub(crate) fn expect_failure(&self, operation: &str, node: &str) {
-        self.expect_failures(operation, node, if operation == "start" { MIGRATION_THRESHOLD } else { ATTEMPTS });
+        self.expect_failures(operation, node, attempts(operation));
     }
 
     /// The same so many times.
@@ -73,7 +77,7 @@ impl Lab {
     pub(crate) fn expect_failures_of(&self, resource: &str, operation: &str) {
         for node in self.nodes() {
             let failure = [resource.to_owned(), operation.to_owned(), node];
-            *self.notes().expected.failures.entry(failure).or_default() += ATTEMPTS;
+            *self.notes().expected.failures.entry(failure).or_default() += attempts(operation);
         }
     }
 
