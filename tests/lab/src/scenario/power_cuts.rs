@@ -80,7 +80,10 @@ fn attempt(lab: &Lab, node: &str, line: &str, is_done: &dyn Fn() -> bool) -> Res
 
 /// A node that the others have missed is booted by its fencing, once `create` has made its device.
 fn boot(lab: &Lab, node: &str) -> Verdict {
-    let is_member = || lab.state().is_ok_and(|state| state.quorum && state.online.iter().any(|it| it == node));
+    // The others may not have noticed the cut yet, or have.
+    let is_member = || {
+        lab.state().is_ok_and(|state| state.quorum && state.online.iter().chain(&state.unclean).any(|it| it == node))
+    };
     let has_device = || lab.run_somewhere(&["crm_resource", "--query-xml", "-r", &format!("fence_{node}")]).is_ok();
     if is_member() && has_device() {
         wait::until_true("its fencing", LIMIT, || lab.has_power(node))?;
