@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::Verdict;
+use super::operator::backups::{self, TIME, assert_orders, back_up, confirmed, example};
 use super::readme_from_bare_machines::set_up;
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
@@ -34,7 +35,9 @@ pub(super) fn the_guide(lab: &Lab) -> Verdict {
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()?;
     clone_a_standby(lab)?;
-    abandon_a_clone(lab)
+    abandon_a_clone(lab)?;
+    set_up_backups(lab)?;
+    restore(lab)
 }
 
 fn when_well(lab: &Lab, node: &str, line: &str) -> Verdict {
@@ -98,4 +101,33 @@ fn abandon_a_clone(lab: &Lab) -> Verdict {
     assert_says(&abandoned.stdout, &["is half cloned", &format!("move {data} away and rename")])?;
     change(&format!("mv {data} {data}.half && mv {data}.kept-* {data} && pcs resource clear pgsql-clone srv3"))?;
     lab.wait_for_full_strength()
+}
+
+fn set_up_backups(lab: &Lab) -> Verdict {
+    let configuration = example("[global]")?.replace("/17/", &format!("/{}/", lab.plan.postgresql.major));
+    for node in lab.nodes() {
+        lab.run(&node, &["sh", "-c", r#"echo "$0" >/etc/pgbackrest.conf"#, &configuration])?;
+    }
+    when_well(lab, "srv1", example("stanza-create")?)?;
+    lab.expect("srv1", &format!("set -e\n{}", example("archive-push")?), &[0])?;
+    when_well(lab, "srv1", "pgbaton switchover --to srv1 --yes")?;
+    lab.sql("srv1", "create table orders as select 1 as n")?;
+    back_up(lab)?;
+    lab.expect("srv1", example("clone_command=")?, &[0])?;
+    lab.wait_until_idle()
+}
+
+/// The first restore is called off, and the second is accepted.
+fn restore(lab: &Lab) -> Verdict {
+    let time = lab.sql("srv1", "select date_trunc('second', now()) + '1 s' from pg_sleep(1.1)")?;
+    lab.sql("srv1", "drop table orders")?;
+    let to_the_time = format!("{} --yes", example("--time")?.replace(TIME, time.trim()));
+    when_well(lab, "srv1", &to_the_time)?;
+    confirmed(lab, "srv1", example("--cancel")?, 0)?;
+    assert_says(&lab.sql("srv1", "select to_regclass('orders') is null")?, &["t"])?;
+    when_well(lab, "srv1", "pgbaton switchover --to srv1 --yes")?;
+    when_well(lab, "srv1", &to_the_time)?;
+    backups::accept(lab, "srv1")?;
+    lab.wait_for_full_strength()?;
+    assert_orders(lab, &lab.nodes(), 1)
 }
