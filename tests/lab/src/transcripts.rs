@@ -33,12 +33,12 @@ impl Typed {
             let command = rest.lines().filter(|line| !line.contains("_PASSWORD="));
             self.line = prompt.to_owned() + &command.collect::<Vec<_>>().join("\n");
         }
+        // At a terminal, a command colours its output: "\x1b[1m".
+        let mut parts = self.output.split('\x1b');
+        let first = parts.next().unwrap_or_default().to_owned();
+        self.output = parts.fold(first, |plain, part| plain + part.split_once('m').map_or(part, |(_, text)| text));
         // With `--json`, a command prints its usual text to standard error.
-        let Some((_, text)) = self.output.split_once(
-            "
-}
-",
-        ) else {
+        let Some((_, text)) = self.output.split_once("\n}\n") else {
             return self;
         };
         if text.is_empty() || !self.line.contains(" --json ") {

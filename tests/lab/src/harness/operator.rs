@@ -21,6 +21,16 @@ impl Lab {
         Ok(output)
     }
 
+    /// Types a line at a terminal, and the answer once the command asks for a word. All its output is in `stdout`.
+    pub(crate) fn type_and_answer(&self, node: &str, line: &str, answer: &str) -> Result<Output> {
+        const DIALOGUE: &str = r#"said=$(mktemp)
+            { until grep -q -e ': $' -e '^Script done' "$said"; do sleep 0.1; done; echo "$1"; } | script -qfec "$0" "$said""#;
+        let mut output = self.try_run(node, &["bash", "-c", DIALOGUE, line, answer], LIMIT)?;
+        output.stdout = output.stdout.replace('\r', "");
+        transcripts::record(node, line, &output);
+        Ok(output)
+    }
+
     /// Types a line that has to end with one of these codes and keep to 100 columns. Gives back stdout, then stderr.
     pub(crate) fn expect(&self, node: &str, line: &str, codes: &[i32]) -> Result<String> {
         let Output { code, stdout, stderr } = self.type_in(node, line)?;
@@ -43,6 +53,14 @@ impl Lab {
         standbys.sort();
         let all = [vec![self.primary()?], standbys].concat();
         all.try_into().or_else(|all| unexpected(format!("{NODES} instances expected, there are {all:?}")))
+    }
+
+    /// For a scenario that the manual has a transcript of: its text has srv1 as the primary.
+    pub(crate) fn make_srv1_the_primary(&self) -> Result<()> {
+        if self.primary()? != "srv1" {
+            self.expect("srv1", "pgbaton switchover --to srv1 --yes", &[0])?;
+        }
+        self.wait_for_full_strength()
     }
 
     /// Waits until `status` finds nothing that needs attention.

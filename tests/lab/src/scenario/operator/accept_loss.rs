@@ -33,12 +33,11 @@ pub(crate) fn accept(lab: &Lab, client: Client, (console, node): (&str, &str), r
     let plan = await_plan(lab, console, node, refusals)?;
     let promoted = plan["primary"].as_str().unwrap_or_default();
     let history = client.look(|history| (history.client, history.began, history.acks.clone()));
-    let terminal =
-        |answer: &str| format!("echo {answer} | script -qec 'pgbaton accept-loss {node} --reason fire' /dev/null");
-    assert_says(&lab.type_in(console, &terminal("yes"))?.stdout, &["not confirmed"])?;
+    let line = format!("{} --reason fire", format!("pgbaton accept-loss {node}").trim_end());
+    assert_says(&lab.type_and_answer(console, &line, "yes")?.stdout, &["not confirmed"])?;
     demand(lab.state()?.promoted.is_empty(), "a node is promoted without consent")?;
 
-    let said = lab.type_in(console, &terminal(promoted))?;
+    let said = lab.type_and_answer(console, &line, promoted)?;
     demand(said.code == 0, format!("{said:#?}"))?;
     assert_says(&said.stdout, &[&format!("promoted {promoted},"), &format!("clients can write on {promoted}")])?;
     lab.insert_rows(promoted, 1)?;
@@ -143,6 +142,7 @@ pub(crate) fn of_a_primary_that_was_alone(lab: &Lab) -> Verdict {
 }
 
 pub(crate) fn of_a_stopped_node(lab: &Lab) -> Verdict {
+    lab.make_srv1_the_primary()?;
     let [old, one, other] = &lab.cast()?;
     let client = write_alone(lab, [one, other])?;
     lab.standby_mode(old, true)?;
