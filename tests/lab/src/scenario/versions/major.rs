@@ -95,13 +95,17 @@ pub(super) fn typed(version: &str) -> Result<[String; 4]> {
 
 /// The page's first example, between Debian's own servers, with `sync=on` and under a writing client.
 pub(crate) fn by_command(lab: &Lab) -> Verdict {
+    lab.make_srv1_the_primary()?;
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     renew_clients_table(lab)?;
     fill(lab, "/var/lib/postgresql/15")?;
-    let (primary, [plain, ..]) = (lab.primary()?, typed("17")?);
-    let (before, client) = (orders(lab, &primary)?, lab.patient_client()?);
+    let [plain, ..] = typed("17")?;
+    let (before, client) = (orders(lab, "srv1")?, lab.patient_client()?);
 
-    type_in(lab, &plain.replace("srv1", &primary), "")?;
+    // One by one, so that each has a transcript of its own.
+    for line in plain.lines().filter(|line| !line.starts_with('#')) {
+        type_in(lab, &format!("# On srv1:\n{line}"), "")?;
+    }
 
     lab.wait_for_full_strength()?;
     lab.wait_until_all_in_sync(Rule::Any(1))?;

@@ -133,6 +133,7 @@ pub(crate) fn with_power_cuts(lab: &Lab) -> Verdict {
 
 /// Then the connection drops, which does not keep the command from its end.
 pub(crate) fn cancelled(lab: &Lab) -> Verdict {
+    lab.make_srv1_the_primary()?;
     let (before, client) = set_up(lab)?;
     let cancel = |node: &str| says(lab, node, "pgbaton upgrade --cancel --yes", 0, &[]);
     let assert_is_as_before = || {
@@ -145,7 +146,8 @@ pub(crate) fn cancelled(lab: &Lab) -> Verdict {
     let [primary, other, _] = lab.cast()?;
     strike(lab, &primary, UPGRADED, "kill -STOP $!; sleep 1; kill -KILL $!")?;
     says(lab, &other, "pgbaton upgrade --cancel --yes", 107, &[&format!("the upgrade is on {primary}")])?;
-    cancel(&primary)?;
+    // The manual's transcript is found by this order of the options.
+    says(lab, &primary, "pgbaton upgrade --yes --cancel", 0, &[])?;
     assert_is_as_before()?;
     says(lab, &primary, "pgbaton upgrade --cancel --yes", 0, &[])?;
     cancel_after_tablespaces_have_changed(lab)?;

@@ -109,6 +109,7 @@ pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     assert_is_as_before()?;
     says(lab, &primary, "pgbaton kept list", 0, &["PostgreSQL 17, whole possibly", "PostgreSQL 15, linked"])?;
 
+    lab.make_srv1_the_primary()?;
     let primary = lab.primary()?;
     assert_is_upgraded(lab, &primary, &before, lab.patient_client()?)?;
     says(lab, &primary, ROLLBACK, 107, &["has taken writes"])?;
