@@ -755,6 +755,10 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario { bare: true, ..before_upgrade("major_upgrade", versions::major::in_debians_layout) },
     Scenario {
         bare: true,
+        ..before_upgrade("major_upgrade_and_an_old_cib", versions::major_old_cib::with_a_lost_node)
+    },
+    Scenario {
+        bare: true,
         ..spoiling("major_upgrade_of_pgdg", versions::major::in_pgdgs_layout, Version::Exactly(versions::major::MIDDLE))
     },
     Scenario { bare: true, ..before_upgrade("major_upgrade_on_suse", versions::major::in_suses_layout) },

@@ -18,7 +18,7 @@ use crate::wait;
 pub(crate) const OLD: &str = "15.18";
 pub(crate) const MIDDLE: &str = "17.10";
 pub(super) const NEWEST: &str = "18.6";
-const PAGE: &str = include_str!("../../../../../docs/upgrades.md");
+pub(super) const PAGE: &str = include_str!("../../../../../docs/upgrades.md");
 pub(super) const LIMIT: Duration = Duration::from_secs(300);
 
 /// Each kind of relation, with rows that were changed and removed since the last checkpoint.
