@@ -27,7 +27,7 @@ pub(super) fn advice(label: &str, text: &str) -> String {
 }
 
 /// The same for a command, so that a shell still takes it: lines end with a backslash, and not within quotes.
-/// Only XML is broken there, between its attributes, where a line break means no more than a blank.
+/// Only XML and queries are broken there, outside their values, where a line break means no more than a blank.
 #[must_use]
 pub fn command(label: &str, text: &str) -> String {
     let mut open = None;
@@ -39,26 +39,28 @@ pub fn command(label: &str, text: &str) -> String {
         c == ' ' && open.is_none()
     });
     let indent = " ".repeat(label.len() + 2);
-    let lines: Vec<_> = fill(label, words, " \\").split('\n').map(|line| break_xml(line, &indent)).collect();
+    let lines: Vec<_> = fill(label, words, " \\").split('\n').map(|line| break_quoted(line, &indent)).collect();
     lines.join("\n")
 }
 
-/// Breaks a line that is too wide, if it has nothing but XML in single quotes.
-fn break_xml(line: &str, indent: &str) -> String {
+/// Breaks a line that is too wide, if it has nothing but XML or a query in single quotes.
+fn break_quoted(line: &str, indent: &str) -> String {
     let quoted = line.trim_start();
-    let is_xml =
-        quoted.starts_with("'<") && quoted.trim_end_matches(" \\").ends_with(">'") && quoted.matches('\'').count() == 2;
-    if line.len() <= WIDTH || !is_xml {
+    let text = quoted.trim_end_matches(" \\").strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+    let text = text.filter(|text| !text.contains('\'')).unwrap_or_default();
+    let is_xml = text.starts_with('<') && text.ends_with('>');
+    if line.len() <= WIDTH || !(is_xml || text.starts_with("SELECT ")) {
         return line.to_owned();
     }
-    let mut is_in_value = false;
+    let (mut is_in_quotes, mut is_in_dollars) = (false, false);
     let mut parts: Vec<String> = Vec::new();
     for part in quoted.split(' ') {
         match parts.last_mut() {
-            Some(last) if is_in_value || part == "\\" => *last += &format!(" {part}"),
+            Some(last) if is_in_quotes || is_in_dollars || part == "\\" => *last += &format!(" {part}"),
             _ => parts.push(part.to_owned()),
         }
-        is_in_value ^= part.matches('"').count() % 2 == 1;
+        is_in_quotes ^= part.matches('"').count() % 2 == 1;
+        is_in_dollars ^= part.matches("$$").count() % 2 == 1;
     }
     let filled = fill(indent, parts.iter().map(String::as_str), "");
     format!("{}{}", &line[..line.len() - quoted.len()], filled.trim_start())
@@ -123,6 +125,15 @@ mod tests {
         let as_read_by_a_shell = text.replace("\\\n", "").split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(as_read_by_a_shell, format!("cure: cibadmin --create --xml-text {xml} && true"));
         assert_eq!(text.matches('\\').count(), 2, "{text}");
+    }
+
+    #[test]
+    fn a_long_query_is_broken_only_outside_its_values() {
+        let line = format!("psql -c 'SELECT 1{}' -X", ", $$a b c$$".repeat(20));
+        let text = command("cure: ", &line);
+        assert!(text.lines().all(|line| line.len() <= WIDTH && line.matches("$$").count() % 2 == 0), "{text}");
+        let as_read_by_a_shell = text.replace("\\\n", "").split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(as_read_by_a_shell, format!("cure: {line}"));
     }
 
     #[test]
