@@ -10,6 +10,10 @@ use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 use crate::scenario::setup::examples;
 
+/// The agent reads its options, as real ones do. Otherwise the fencer may die of SIGPIPE while it writes them.
+const FEIGNED_SUCCESS: &str = r"printf '#!/bin/sh\ncat >/dev/null\n' >/root/feigned; chmod +x /root/feigned
+    mount --bind /root/feigned /usr/sbin/fence_lab";
+
 /// The page's command passes, and that node alone has lost its power. Returns what it printed.
 pub(super) fn passes(lab: &Lab, here: &str, node: &str, options: &str) -> Result<String> {
     let ([example], boots) = (examples(PAGE, "The drill")?, lab.boots());
@@ -115,7 +119,7 @@ pub(crate) fn with_a_dead_device(lab: &Lab) -> Verdict {
     demand(!is_on_record(lab, &node), "a failed drill is on record")?;
 
     for other in lab.nodes().iter().filter(|other| **other != node) {
-        lab.run(other, &["mount", "--bind", "/bin/true", "/usr/sbin/fence_lab"])?;
+        lab.run(other, &["sh", "-ec", FEIGNED_SUCCESS])?;
     }
     lab.wait_until_all_is_well(&primary)?;
     assert_says(&lab.expect(&primary, &drill, &[1])?, &[&format!("{node} still runs"), "reset it by hand"])?;
