@@ -351,9 +351,9 @@ pub(crate) fn after_booting_alone(lab: &Lab) -> Verdict {
     lab.boots_after_fencing(standby)?;
     lab.power_on(standby)?;
     wait::until_true("Pacemaker", LIMIT, || Ok(lab.state_seen_by(standby).is_ok()))?;
-    let plan = await_plan(lab, standby, "", &["came back"])?;
+    let plan = await_plan(lab, standby, "", &["started while half"])?;
     assert_says(&plan["warnings"].to_string(), &[&format!("start {old} only while {standby} is running")])?;
-    expect_loss(accept(lab, client, (standby, ""), &["came back"])?)
+    expect_loss(accept(lab, client, (standby, ""), &["started while half"])?)
 }
 
 /// Both nodes lose power at once. The primary cannot know that the other has not replaced it.

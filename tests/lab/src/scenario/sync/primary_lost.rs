@@ -135,7 +135,7 @@ pub(crate) fn two_nodes_device_boots_alone(lab: &Lab) -> Verdict {
     lose_for_now(lab, &[old])?;
     bring_back(lab, standby)?;
 
-    wait_for_refusal(lab, &mark, &format!("{standby} came back"))?;
+    wait_for_refusal(lab, &mark, &format!("{standby} started while half"))?;
     bring_back(lab, old)?;
     lab.wait_for_full_strength()?;
     lab.wait_until_all_in_sync(ANY_ONE)?;
