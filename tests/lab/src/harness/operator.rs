@@ -55,7 +55,7 @@ impl Lab {
         all.try_into().or_else(|all| unexpected(format!("{NODES} instances expected, there are {all:?}")))
     }
 
-    /// For a scenario that the manual has a transcript of: its text has srv1 as the primary.
+    /// The manual's examples and transcripts have srv1 as the primary.
     pub(crate) fn make_srv1_the_primary(&self) -> Result<()> {
         if self.primary()? != "srv1" {
             self.expect("srv1", "pgbaton switchover --to srv1 --yes", &[0])?;

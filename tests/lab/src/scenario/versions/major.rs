@@ -246,9 +246,7 @@ pub(crate) fn in_pgdgs_layout(lab: &Lab) -> Verdict {
     everywhere(lab, "cd /var/lib/pgsql && mv 17/data/pg_wal wal && ln -s /var/lib/pgsql/wal 17/data/pg_wal")?;
     lab.expect("srv1", "pcs resource enable pgsql-clone", &[0])?;
     lab.wait_for_full_strength()?;
-    if lab.primary()? != "srv1" {
-        lab.expect("srv1", "pgbaton switchover --to srv1 --yes", &[0])?;
-    }
+    lab.make_srv1_the_primary()?;
     lab.change_sync(&[("sync", "strict")])?;
     lab.wait_until_all_is_well("srv1")?;
     install_everywhere(lab, NEWEST)?;
