@@ -119,6 +119,7 @@ fn set_up_backups(lab: &Lab) -> Verdict {
 
 /// The first restore is called off, and the second is accepted.
 fn restore(lab: &Lab) -> Verdict {
+    // A whole second, as a person would type it: after the backup, and past before the table is dropped.
     let time = lab.sql("srv1", "select date_trunc('second', now()) + '1 s' from pg_sleep(1.1)")?;
     lab.sql("srv1", "drop table orders")?;
     let to_the_time = format!("{} --yes", example("--time")?.replace(TIME, time.trim()));
