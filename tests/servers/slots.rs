@@ -350,20 +350,47 @@ fn a_new_primary_has_the_slots_of_all_others() {
     assert!(standbys[0].cluster.attributes.hold("srv2").starts_with("srv1="));
 }
 
-#[test]
-fn a_slot_that_the_server_invalidated_is_made_anew() {
-    let (_cluster, primary, standbys) = with_slots();
+const STATUS_OF_SRV3: &str = "select wal_status from pg_replication_slots where slot_name = 'pgbaton_srv3'";
+
+/// srv3 is down.
+fn with_an_idle_slot_of_one_segment() -> (Arc<Cluster>, Node, Vec<Node>) {
+    let (cluster, primary, standbys) = with_slots();
     standbys[1].crash();
     wait_until("the slot is idle", || primary.sql(ACTIVE) == "pgbaton_srv2");
     for setting in ["wal_keep_size = '0'", "max_slot_wal_keep_size = '16MB'"] {
         set(&primary, setting);
     }
-    write_segments(&primary, 4);
+    (cluster, primary, standbys)
+}
+
+fn lose_the_idle_slot(primary: &Node) {
+    write_segments(primary, 4);
     primary.sql("checkpoint");
-    let status = "select wal_status from pg_replication_slots where slot_name = 'pgbaton_srv3'";
-    assert_eq!(primary.sql(status), "lost");
+    assert_eq!(primary.sql(STATUS_OF_SRV3), "lost");
+}
+
+#[test]
+fn a_slot_that_the_server_invalidated_is_made_anew() {
+    let (_cluster, primary, _standbys) = with_an_idle_slot_of_one_segment();
+    lose_the_idle_slot(&primary);
     monitor(&primary, "auto");
-    assert_eq!(primary.sql(status), "reserved");
+    assert_eq!(primary.sql(STATUS_OF_SRV3), "reserved");
+}
+
+/// As it is every few seconds while a standby that is too far behind tries to stream.
+#[test]
+#[ignore = "long"]
+fn a_slot_that_is_lost_again_and_again_does_not_fill_the_log() {
+    let (_cluster, primary, _standbys) = with_an_idle_slot_of_one_segment();
+    let mut lines = Vec::new();
+    for _ in 0..4 {
+        lose_the_idle_slot(&primary);
+        let answer = monitor(&primary, "auto");
+        assert_eq!(primary.sql(STATUS_OF_SRV3), "reserved");
+        lines.push(answer.logged("the replication slot pgbaton_srv3"));
+        monitor(&primary, "auto");
+    }
+    assert_eq!(lines, [1, 1, 0, 0]);
 }
 
 /// No notification tells that a part of the cluster is there again.

@@ -12,7 +12,7 @@
 //! | the WAL volume nearly full, and it is the one that retains most | given up, and the primary's own with it; nothing else happens then |
 //! | would be given up or removed, and `synchronized_standby_slots` names it (17 and newer) | kept: logical decoding waits for a slot that is named there and missing |
 //! | invalidated on the primary by `idle_replication_slot_timeout` (18 and newer), its node does not stream | left: the administrator wants no WAL kept for it |
-//! | invalidated by the server otherwise, not active | recreated, even if named there: that prolongs no wait |
+//! | lost otherwise, not active | recreated, even if named there: that prolongs no wait |
 //! | on a standby, not active, its node not held by the primary, and holding back VACUUM since this node was the primary | recreated: nothing advances its xmin, and the standby's feedback applies it to all nodes |
 //! | of a node that left the cluster [`GRACE`] ago, not active | removed |
 //! | of a member with an instance, missing | created if there is free space; if bounded, also if that is unknown |
@@ -82,7 +82,7 @@ pub const REJOIN_PREFIX: &str = "rewind_";
 pub enum Why {
     /// Slots are not used.
     Unused,
-    /// The server has invalidated it.
+    /// The server has invalidated it, or a standby that is too far behind has set it back to WAL that is gone.
     Lost,
     /// It holds back VACUUM for a standby that now follows another node.
     HoldsRows,
@@ -320,7 +320,7 @@ impl fmt::Display for Step {
         match self {
             Step::Create(name) => write!(f, "create the replication slot {name}"),
             Step::Drop(name, Why::Unused) => write!(f, "drop the replication slot {name}: slots are not used"),
-            Step::Drop(name, Why::Lost) => write!(f, "drop the replication slot {name}: the server invalidated it"),
+            Step::Drop(name, Why::Lost) => write!(f, "recreate the replication slot {name}: its wal_status is lost"),
             Step::Drop(name, Why::HoldsRows) => {
                 write!(
                     f,

@@ -8,7 +8,7 @@ use crate::cluster::wal_retention;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
 use crate::instance::{Instance, Session, SqlError};
-use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_rejoins, rejoin_slots_to_give_up};
+use crate::policy::slots::plan::{BOUNDED_FROM, Step, Why, of_rejoins, rejoin_slots_to_give_up};
 use crate::sys::Deadline;
 use crate::sys::repeats::NEWS;
 use crate::types::SlotName;
@@ -53,7 +53,17 @@ fn order(keeper: &mut Keeper<'_>, step: &Step) -> Result<(), SqlError> {
     match step {
         Step::Create(name) => {
             slots::create_slot(keeper.session, name, keeper.deadline)?;
-            log::info!("{step}");
+            let replaces_lost_slot = keeper.facts.slots.iter().any(|slot| slot.lost && slot.name == name.as_str());
+            if !replaces_lost_slot {
+                log::info!("{step}");
+            }
+        }
+        Step::Drop(name, Why::Lost) => {
+            // A warning, which the logger does not repeat: a standby that is too far behind connects every few seconds,
+            // and its first reply sets the new slot back (`PhysicalConfirmReceivedLocation` in walsender.c).
+            if slots::drop_slot(keeper.session, name, keeper.deadline)? {
+                log::warn!("{step}");
+            }
         }
         Step::Drop(name, _) => {
             if slots::drop_slot(keeper.session, name, keeper.deadline)? {
