@@ -87,7 +87,10 @@ impl Situation {
         let others = others.filter(|it| it.presence == Presence::Online).map(|it| &it.name);
         // A node loses its attributes when it leaves, and may be online again before its agent has run.
         let has_left = |node: &NodeName| self.boots.get(node).is_some_and(|before| boots.get(node) != Some(before));
-        let hit: Vec<_> = others.filter(|other| !is_online(other) || has_left(other)).cloned().collect();
+        // A joining node's CIB can replace the DC's. For a moment no node is online then, not even this one.
+        let status_is_whole = overview.status.members.iter().any(|it| !it.is_remote && is_online(&it.name));
+        let is_hit = |node: &NodeName| has_left(node) || (status_is_whole && !is_online(node));
+        let hit: Vec<_> = others.filter(|other| is_hit(other)).cloned().collect();
         if !hit.is_empty() {
             Progress::OthersHit(hit)
         } else if has_rebooted(node) {
@@ -186,6 +189,10 @@ mod tests {
         assert_eq!(after(|_| (), &["srv2"], None), Progress::Counts);
         assert_eq!(after(|_| (), &["srv2", "srv3"], None), srv3);
         assert_eq!(after(|it| stop(it, 2).presence = Presence::Unclean, &[], Some(3)), srv3);
+        let cib_is_replaced: Change =
+            |it| it.status.members.iter_mut().for_each(|member| member.presence = Presence::Unclean);
+        assert_eq!(after(cib_is_replaced, &[], None), Progress::Away);
+        assert_eq!(after(cib_is_replaced, &["srv3"], None), srv3);
         let mut rejoined = situation(&[]);
         rejoined.boots.remove(&node("srv3"));
         assert_eq!(situation(&[]).progress(&node("srv2"), (&rejoined.overview, &rejoined.boots), None), srv3);
