@@ -4,7 +4,8 @@ use crate::ocf::Operation;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// A probe begins, as after a boot or a restart of Pacemaker.
+    /// A probe begins, as after a boot or a restart of Pacemaker. Such a restart takes the node's attributes and leaves
+    /// the notes, so what a stop does not withdraw is to be published again, even if the instance is found stopped.
     Probe,
     /// A `start` begins, so what was true of the server that ran before is over.
     Start,

@@ -46,7 +46,7 @@ fn changed(before: &Value, after: &Value, prefix: &str) -> Vec<String> {
 }
 
 const FORGOTTEN: [(Event, &str); 16] = [
-    (Event::Probe, "here"),
+    (Event::Probe, "about_published here slots.published_copies warnings.due_ms warnings.published_ms"),
     (
         Event::Start,
         "archiving.due_ms archiving.unpublished_since_ms by_hand cloned_behind fed_until_ms followed_timeline \

@@ -300,6 +300,28 @@ fn no_server_is_restarted_that_lacks_a_library_or_a_socket_directory() {
     assert_eq!(request(&node, node.call("reload-agent"), &restart(3)), (Reply::Done, true));
 }
 
+/// The notes outlive a restart of Pacemaker, and the node's attributes do not.
+#[test]
+fn a_node_reports_again_after_a_restart_of_pacemaker() {
+    let node = started();
+    let attributes = &node.cluster.attributes;
+    let report = || {
+        monitor(&node).run().expect_code(0);
+        attributes.all(&format!("pgbaton-{}-about", node.cluster.resource)).remove(&node.name)
+    };
+    // An examination that runs out of time is left to a later monitor, whose news would be published in any case.
+    wait_until("the whole report", || {
+        change_notes(&node, |notes| notes["next_start"]["ask_ms"] = 0.into());
+        report().is_some_and(|text| text.contains("upstream="))
+    });
+
+    node.call("stop").run().expect_code(0);
+    attributes.lose_all_of(&node.name);
+    node.call("monitor").meta("interval", "0").run().expect_code(7);
+    node.call("start").run().expect_code(0);
+    assert!(report().is_some());
+}
+
 #[test]
 fn a_monitor_reports_a_library_that_was_removed() {
     let node = Cluster::new().node("srv1");

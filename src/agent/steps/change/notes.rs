@@ -30,7 +30,7 @@ pub(crate) struct AboutNotes {
 
 impl AboutNotes {
     pub(crate) fn forget_on(&mut self, event: Event) {
-        if matches!(event, Event::AttributesLost | Event::StateAttributeLost) {
+        if matches!(event, Event::Probe | Event::AttributesLost | Event::StateAttributeLost) {
             self.published = false;
         }
     }

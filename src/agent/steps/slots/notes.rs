@@ -67,7 +67,10 @@ impl SlotNotes {
             self.refused.clear();
         }
         if event == Event::AttributesLost {
-            (self.published, self.published_copies) = (None, None);
+            self.published = None;
+        }
+        if matches!(event, Event::Probe | Event::AttributesLost) {
+            self.published_copies = None;
         }
     }
 }

@@ -29,7 +29,7 @@ impl WarningNotes {
     }
 
     pub(crate) fn forget_on(&mut self, event: Event) {
-        if event == Event::AttributesLost {
+        if matches!(event, Event::Probe | Event::AttributesLost) {
             (self.published, self.due) = (None, Timer::DUE);
         }
     }
