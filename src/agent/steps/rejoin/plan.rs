@@ -11,6 +11,7 @@ use crate::policy::rejoin::attempt::{self, Attempt};
 use crate::policy::rejoin::plan::{Allowance, Plan, Primary, Work};
 use crate::policy::rejoin::shown::{doing, kind_of};
 use crate::policy::rejoin::standing::{Remedy, Trouble, after_attempt, remedy};
+use crate::sys::repeats::NEWS;
 use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
 
 /// Chooses between rewind and clone, and writes the marker. Fails if the parameter `rejoin` allows neither.
@@ -39,7 +40,9 @@ pub(super) fn repair(cx: &Context, trouble: &Trouble, primary: &Record, old: Opt
     if let Some(failed_attempt) = failed_attempt {
         plan = plan.retrying(failed_attempt, primary);
     }
-    log::warn!("this instance cannot follow {}: {}; {}", primary.primary, plan.why, doing(&plan.work));
+    // A second divergence differs from the first only in its figures, and yet its rewind needs a reason in the log.
+    let target = if failed_attempt.is_none() { NEWS } else { module_path!() };
+    log::warn!(target: target, "this instance cannot follow {}: {}; {}", primary.primary, plan.why, doing(&plan.work));
     marker::write(cx, &plan)?;
     Ok(plan)
 }
