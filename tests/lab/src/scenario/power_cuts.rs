@@ -4,7 +4,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use super::Verdict;
-use super::operator::backups::{assert_orders, back_up, set_up};
+use super::operator::backups::{assert_orders, back_up, expect_restarts_of_standbys, set_up};
 use super::readme_from_bare_machines::PASSWORDS;
 use super::setup::{FENCE, assert_is_well, install_packages};
 use super::wal_is_gone::outlast_its_wal;
@@ -115,6 +115,7 @@ pub(super) fn in_a_restore(lab: &Lab) -> Verdict {
     lab.sql(primary, "select pg_create_restore_point('before'); insert into orders values (2)")?;
     lab.flush_disks();
     cut_at_every_step(lab, here, "pgbaton restore --name before --yes", &|| false)?;
+    expect_restarts_of_standbys(lab, here);
     let is_accepted = || lab.primary().is_ok();
     cut_at_every_step(lab, here, "pgbaton restore --accept --yes", &is_accepted)?;
     lab.wait_for_full_strength_within(LIMIT)?;

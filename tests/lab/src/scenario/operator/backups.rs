@@ -136,9 +136,14 @@ pub(crate) fn restore_twice(lab: &Lab) -> Verdict {
     assert_orders(lab, &lab.nodes(), 3)
 }
 
-pub(in crate::scenario) fn accept(lab: &Lab, node: &str) -> Verdict {
-    // The standbys start before there is a primary, so each is confined to its timeline at first.
+/// When a restore on that node is accepted, the others may start before there is a primary. Each is then confined to its
+/// timeline, and restarted to follow.
+pub(in crate::scenario) fn expect_restarts_of_standbys(lab: &Lab, node: &str) {
     lab.nodes().iter().filter(|other| *other != node).for_each(|other| lab.expect_restart(other));
+}
+
+pub(in crate::scenario) fn accept(lab: &Lab, node: &str) -> Verdict {
+    expect_restarts_of_standbys(lab, node);
     assert_says(&lab.expect(node, "pgbaton restore --accept --dry-run", &[0])?, &["crm_attribute"])?;
     assert_says(&confirmed(lab, node, example("--accept")?, 0)?, &[&format!("{node} is the primary")])
 }
