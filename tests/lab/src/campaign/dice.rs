@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// What they are for: each purpose has a stream of its own, so that what is drawn for one does not change the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
