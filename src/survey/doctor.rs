@@ -92,7 +92,10 @@ fn leftovers(facts: &Facts, has_systemd: bool) -> Leftovers {
 /// that were cut off for faults.
 fn begin_local(overview: &Overview, deadline: Deadline) -> Background<Option<Known<Local>>> {
     let overview = overview.clone();
-    Background::begin(move || Some(local(&overview, deadline)).filter(|_| !deadline.has_passed()))
+    Background::begin(move || {
+        let facts = local(&overview, deadline);
+        if deadline.has_passed() { None } else { Some(facts) }
+    })
 }
 
 fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {

@@ -246,7 +246,7 @@ pub(crate) fn cannot_fork(instance: &Instance) -> bool {
         let mut stream = UnixStream::connect(directory.join(format!(".s.PGSQL.{port}")))?;
         stream.shutdown(Shutdown::Write)?;
         let mut kind = [0];
-        stream.read_exact(&mut kind).map(|()| kind == [b'E'])
+        stream.read_exact(&mut kind).map(|()| kind == *b"E")
     };
     as_owner::run(instance, listen, Deadline::after(Duration::from_millis(500))).unwrap_or(false)
 }

@@ -231,7 +231,7 @@ fn put_on_record(Activation { sites, plan, accepted, .. }: &Activation) -> Resul
     for member in &overview.status.members {
         let has_it = standbys(overview).any(|(it, server)| it == member && server.position >= *accepted);
         if has_it == overview.durable.lacks.contains_key(&member.name) {
-            let lacks = Some(&lacks).filter(|_| !has_it);
+            let lacks = if has_it { None } else { Some(&lacks) };
             finish(safety_records::begin_writing_disqualification(cluster, &member.name, lacks), options.deadline(5))?;
         }
     }

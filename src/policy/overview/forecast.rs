@@ -210,7 +210,7 @@ pub fn promotes(verdict: &Verdict) -> bool {
 }
 
 fn vote(overview: &Overview, published: &Published, member: &Member) -> Vote {
-    let cast = Some(vote_of(&member.name, &published.ballots)).filter(|_| overview.primaries().is_empty());
+    let cast = overview.primaries().is_empty().then(|| vote_of(&member.name, &published.ballots));
     match (overview.answer(&member.name), cast.filter(|vote| !matches!(vote, Vote::Silent | Vote::Primary))) {
         (Some(Ok(server)), _) if server.role == Role::Primary => Vote::Primary,
         _ if member.in_maintenance => Vote::Silent,

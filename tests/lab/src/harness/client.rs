@@ -1,7 +1,7 @@
 //! The writing client: in a network namespace of its own, one row after the other through the virtual
 //! address, or to whichever node takes writes where there is none.
 
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
@@ -26,7 +26,7 @@ const ROW_LIMIT: Duration = Duration::from_secs(120);
 
 static NEXT_SEQUENCE: AtomicUsize = AtomicUsize::new(0);
 /// The last client's number. Rows of earlier runs lie in the same table, so numbers follow the clock.
-static LAST_NUMBER: AtomicI32 = AtomicI32::new(0);
+static LAST_NUMBER: Mutex<i32> = Mutex::new(0);
 
 /// What tells one client from all others.
 #[derive(Debug, Clone, Copy)]
@@ -40,9 +40,9 @@ pub(crate) struct Ticket {
 impl Ticket {
     pub(crate) fn draw() -> Self {
         let sequence = NEXT_SEQUENCE.fetch_add(1, Ordering::Relaxed);
-        let now = epoch_seconds();
-        let last = LAST_NUMBER.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last, now)));
-        Self { sequence, number: after(last.unwrap_or_default(), now) }
+        let mut last = LAST_NUMBER.lock().unwrap_or_else(PoisonError::into_inner);
+        *last = after(*last, epoch_seconds());
+        Self { sequence, number: *last }
     }
 }
 

@@ -1,6 +1,6 @@
 //! A situation of the cluster: what is on the disks, what runs, and what Pacemaker and the agents remember.
 
-use crate::wal::{At, RECORDS, Record, Tree};
+use crate::wal::{At, Record, Tree};
 
 /// The most nodes.
 pub const NODES: usize = 4;
@@ -305,9 +305,9 @@ impl State {
     pub fn unpack(words: &Packed) -> State {
         let mut from = Reader { words, at: 0 };
         let mut state = State::default();
-        for place in 1..RECORDS {
+        for record in &mut state.wal.0[1..] {
             let (low, high) = (from.take(8), from.take(5));
-            state.wal.0[place] = Record(u16::from(low) | u16::from(high) << 8);
+            *record = Record(u16::from(low) | u16::from(high) << 8);
         }
         state.nodes = std::array::from_fn(|_| unpack_node(&mut from));
         let (is_planned, candidate) = (from.flag(), from.take(2));
