@@ -63,7 +63,7 @@ pub(super) fn enable(id: &str) -> String {
 
 /// Overrides a setting on the node that it is typed on.
 pub(super) fn alter_system(facts: &Facts, name: &str, value: &str) -> String {
-    psql(facts, &[&format!("ALTER SYSTEM SET {name} = $${value}$$"), "SELECT pg_reload_conf()"])
+    psql(facts, &[format!("ALTER SYSTEM SET {name} = $${value}$$").as_str(), "SELECT pg_reload_conf()"])
 }
 
 /// Changes one attribute of an element in the CIB, and leaves its others alone.
