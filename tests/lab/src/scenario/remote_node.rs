@@ -39,7 +39,7 @@ pub(super) fn remote_node(lab: &Lab) -> Verdict {
     wait::until_true("its disqualification", LIMIT, || Ok(lab.type_in("srv1", lacks)?.code == 0))?;
     lab.power_on_without_services(REMOTE)?;
     wait::until_true("the node's boot", LIMIT, || Ok(lab.type_in(REMOTE, "ip address | grep -q 192.0.2")?.code == 0))?;
-    lab.expect(REMOTE, START, &[0])?;
+    start_remote(lab)?;
     lab.wait_for_full_strength_within(LIMIT)?;
     let report = client.stop()?;
     report.assert_nothing_lost()?;
@@ -59,7 +59,14 @@ fn make_remote(lab: &Lab) -> Verdict {
         lab.start_services(node)?;
     }
     lab.wait_for_primary()?;
-    lab.expect(REMOTE, START, &[0])?;
+    start_remote(lab)?;
     lab.expect("srv1", CONNECT, &[0])?;
     lab.wait_for_full_strength()
+}
+
+/// Pacemaker then starts the instance once. Another node's controller logs that order, so the remote node's own log does
+/// not explain the start.
+fn start_remote(lab: &Lab) -> Verdict {
+    lab.expect_restart(REMOTE);
+    lab.expect(REMOTE, START, &[0]).map(drop)
 }
