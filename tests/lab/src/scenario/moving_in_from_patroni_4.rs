@@ -93,6 +93,9 @@ fn move_in(lab: &Lab, config_dir: &str, warnings: &[&str]) -> Verdict {
     lab.sql("srv1", "select pg_drop_replication_slot('cdc')")?;
 
     change_everything(lab)?;
+    // All nodes lose power there. With a `restore_command`, each then starts on its own timeline only, and those that are
+    // not promoted are restarted to follow.
+    lab.expect_restart_of_any();
     live_on(lab)?;
     with_a_node_that_is_never_promoted(lab)?;
     major::of_an_adopted_cluster(lab)
