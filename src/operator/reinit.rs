@@ -104,7 +104,7 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
         change::settled(&first.context)?;
     }
     let plan = plan(options, arguments)?;
-    if plan.permit != first.permit || plan.loss != first.loss {
+    if !first.permit.covers(&plan.permit) || plan.loss != first.loss {
         return Err(Exit::Refused.because("the primary or the standbys have changed meanwhile; run the command again"));
     }
     course::refuse_if_interrupted()?;

@@ -29,6 +29,15 @@ pub struct Permit {
     pub warnings: Vec<String>,
 }
 
+impl Permit {
+    /// Whether an administrator who has agreed to this has agreed to `later`, too. A warning may have lapsed, for example
+    /// because another standby has become synchronous.
+    pub(crate) fn covers(&self, later: &Permit) -> bool {
+        let has_new_warning = later.warnings.iter().any(|warning| !self.warnings.contains(warning));
+        self.primary == later.primary && self.needs_release == later.needs_release && !has_new_warning
+    }
+}
+
 /// Why no clone is asked for.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Refusal {
@@ -154,5 +163,16 @@ mod tests {
             let verdict = format!("{:?}", permit(&overview, &overview.status.members[1]).map(|it| it.warnings));
             assert!(verdict.replace('"', "").starts_with(expected), "{verdict}, not {expected}");
         }
+    }
+
+    #[test]
+    fn consent_outlasts_a_warning_but_covers_no_new_one() {
+        let plain = Permit { primary: node("srv1"), needs_release: true, warnings: Vec::new() };
+        let warned = Permit { warnings: vec!["no other standby streams".into()], ..plain.clone() };
+        assert!(warned.covers(&warned));
+        assert!(warned.covers(&plain));
+        assert!(!plain.covers(&warned));
+        assert!(!plain.covers(&Permit { primary: node("srv3"), ..plain.clone() }));
+        assert!(!Permit { needs_release: false, ..plain.clone() }.covers(&plain));
     }
 }
