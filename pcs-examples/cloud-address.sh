@@ -95,8 +95,14 @@ pcs -f "$cib" resource meta pgsql-address is-managed=false
 
 pcs cluster cib-push "$cib" diff-against="$cib.before"
 
+# With Pacemaker 3.0.0, `crm_resource --wait` may go on waiting after a probe has failed. An action under way has the status -1.
+probed="lrm_resource[@id='$cloud']/lrm_rsc_op[@operation='monitor' and @interval='0' and @op-status!='-1']"
+for _ in $(seq 300); do
+    cibadmin --query --xpath "//node_state[@join='member' and not(.//$probed)]" >/dev/null 2>&1 || break
+    sleep 1
+done
+
 # A probe that finds nothing running has the code 7.
-crm_resource --wait --timeout 300 || true
 probes="//lrm_resource[@id='$cloud']/lrm_rsc_op[@operation='monitor' and @rc-code='7']"
 clean=$(cibadmin --query --xpath "$probes" 2>/dev/null | grep -o 'on_node="[^"]*"' | sort -u | wc -l || true)
 nodes=$(crm_node --list | wc -l)
