@@ -25,7 +25,9 @@ pub(crate) fn and_the_way_back(lab: &Lab) -> Verdict {
     let asked =
         new.expect(new.console(), issue["last_resort"]["command"].as_str().unwrap_or("false"), &[UNCONFIRMED])?;
     let received = new.sql(new.leader_and_follower()?[0], "select pg_last_wal_receive_lsn()")?;
-    assert_says(&asked, &[&received, "--yes"])?;
+    // PostgreSQL 19 pads the second half with zeros, and pgbaton does not.
+    let (high, low) = received.split_once('/').unwrap_or_default();
+    assert_says(&asked, &[&format!("up to {high}/{} on", low.trim_start_matches('0')), "--yes"])?;
     demand(!new.has_ticket()?, "the ticket was granted without a confirmation")?;
     let warning = new.take_over_from_lost_site()?;
     let report = writers.judge(&new, Some(&warning))?;
