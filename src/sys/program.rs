@@ -396,7 +396,9 @@ fn cause(stderr: &str) -> String {
         let is_of_server = |line: &str| line.starts_with("postgres: ") || line.contains("/postgres: ");
         let is_error = |line: &&str| line.contains(": error: ") || line.contains("ERROR: ") || is_of_server(line);
         let error = stderr.lines().find(is_error);
-        let line = error.or_else(|| stderr.lines().rfind(|line| !line.trim().is_empty()));
+        // PostgreSQL 19 complains of an option without its own name, and then refers to its help.
+        let says_something = |line: &&str| !line.trim().is_empty() && !line.ends_with("--help\" for more information.");
+        let line = error.or_else(|| stderr.lines().rfind(says_something));
         line.unwrap_or("no message").trim().chars().take(300).collect()
     })
 }

@@ -226,7 +226,9 @@ fn with_sync_standbys_that_are_slow_to_find_a_new_primary_are_told() {
 fn an_option_of_pg_ctl_in_start_opts_is_named_as_the_cause() {
     let node = Cluster::new().node("srv1");
     let answer = node.call("validate-all").parameter("start_opts", "-w").run();
-    assert!(answer.code != 0 && answer.reason().contains("invalid option"), "{answer:#?}");
+    // PostgreSQL 19 no longer has the C library read its options.
+    let causes = ["invalid option -- 'w'", "illegal option -- w"];
+    assert!(answer.code != 0 && causes.iter().any(|cause| answer.reason().contains(cause)), "{answer:#?}");
 }
 
 #[test]
