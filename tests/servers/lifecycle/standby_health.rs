@@ -72,7 +72,9 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
     let sender = await_titled(&new.data, "postgres: walsender");
     wait_until("it has the new timeline's history", || other.data.join("pg_wal/00000002.history").exists());
     signal(sender, Signal::SIGSTOP);
-    let streams = "select count(*) from pg_stat_wal_receiver where status = 'streaming' and received_tli = 1";
+    // From PostgreSQL 19 on, a receiver that waits for its sender's answer says "connecting".
+    let streams =
+        "select count(*) from pg_stat_wal_receiver where status in ('streaming', 'connecting') and received_tli = 1";
     wait_until("it seems to stream", || other.sql(streams) == "1");
     assert_eq!(health(other), "no: standby, lag unknown: stalled");
 
@@ -96,7 +98,8 @@ fn a_standby_whose_slot_is_refused_never_seems_to_stream() {
     standby.configure("primary_slot_name = 'missing'\nwal_retrieve_retry_interval = 1ms");
     standby.run_as_standby();
 
-    let claims = "exists (select from pg_stat_wal_receiver where status = 'streaming')";
+    // Until it is refused, the receiver says "streaming", and from PostgreSQL 19 on "connecting".
+    let claims = "exists (select from pg_stat_wal_receiver where status in ('streaming', 'connecting'))";
     let (mut client, question) = (standby.connect().unwrap(), question_whether_it_streams());
     let both = client.prepare(&format!("select {claims}, ({question})")).unwrap();
     let mut false_claims = 0;
