@@ -5,7 +5,6 @@ use std::process::{Command, Output};
 use pgbaton::cluster::cib::Cib;
 
 use crate::support::node::run;
-use crate::support::report_skipped;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/indirect-cib.xml");
 
@@ -16,22 +15,29 @@ fn pgbaton(command: &str, file: &str) -> Output {
 #[test]
 fn attributes_have_the_values_that_crm_resource_prints() {
     let definition = Cib::parse(&std::fs::read_to_string(FILE).unwrap()).unwrap().definition("db").unwrap();
-    let version = run(Command::new("crm_resource").arg("--version"));
     for (pairs, option, names) in [
-        (&definition.values, "--quiet", "pgport pguser rejoin follow maxlag keep_aside slots"),
+        (&definition.values, "--quiet", "pgport pguser rejoin follow maxlag keep_aside"),
         (&definition.meta, "--meta", "notify migration-threshold"),
     ] {
         for name in names.split(' ') {
-            if name == "slots" && version.starts_with("Pacemaker 3.0.0\n") {
-                report_skipped("crm_resource 3.0.0 does not find the set that an id-ref names");
-                continue;
-            }
             let told =
                 Command::new("crm_resource").args(["-r", "db", option, "-g", name]).env("CIB_file", FILE).output();
             let told = String::from_utf8(told.unwrap().stdout).unwrap();
             assert_eq!(pairs.get(name).map_or("", String::as_str), told.trim(), "{name}");
         }
     }
+}
+
+/// `crm_resource` of Pacemaker 3 does not find such a set. The transition graph has what the agent would get.
+#[test]
+fn a_set_from_another_resource_counts_as_it_does_for_the_scheduler() {
+    let definition = Cib::parse(&std::fs::read_to_string(FILE).unwrap()).unwrap().definition("db").unwrap();
+    let graph = tempfile::NamedTempFile::new().unwrap();
+    run(Command::new("crm_simulate")
+        .args(["-x", FILE, "--node-up", "srv1", "--run", "--save-graph"])
+        .arg(graph.path()));
+    let graph = std::fs::read_to_string(graph.path()).unwrap();
+    assert!(graph.contains(&format!(" slots=\"{}\"", definition.values["slots"])), "{graph}");
 }
 
 #[test]
