@@ -62,6 +62,11 @@ pub(crate) fn position(text: &str) -> Option<Lsn> {
     Some(half(high)? << 32 | half(low)?)
 }
 
+/// A position as pgbaton writes it: without the zeros that PostgreSQL 19 pads the second half with.
+pub(crate) fn position_text(lsn: Lsn) -> String {
+    format!("{:X}/{:X}", lsn >> 32, lsn & 0xFFFF_FFFF)
+}
+
 #[cfg(test)]
 mod tests {
     use super::position;

@@ -139,11 +139,6 @@ pub(super) fn reaches(end: Lsn, lsn: Lsn) -> bool {
     end + PAGE_HEADER >= lsn
 }
 
-/// A position as PostgreSQL writes it.
-pub(super) fn position(lsn: Lsn) -> String {
-    format!("{:X}/{:X}", lsn >> 32, lsn & 0xFFFF_FFFF)
-}
-
 /// A moment, in seconds from the campaign's start.
 pub(super) fn moment(at: Micros) -> String {
     format!("{}.{:06} s", at / 1_000_000, at % 1_000_000)

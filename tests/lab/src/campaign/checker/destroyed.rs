@@ -5,7 +5,8 @@
 //! Only at full strength: until then the WAL may still be where it was. What standbys had beyond a fork is not asked for: a
 //! promotion that leaves it behind is `stale`.
 
-use super::case::{Case, is_beyond, named, position, reaches};
+use super::case::{Case, is_beyond, named, reaches};
+use crate::campaign::position_text;
 use crate::campaign::record::{Finding, KeptAside, Lsn, Verdict};
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
@@ -40,7 +41,7 @@ fn lost_wal(case: &Case<'_>, node: &str, timeline: u32, fork: Lsn) -> Option<Str
     let has_all = |kept: &KeptAside| kept.end.is_none_or(|end| reaches(end, most));
     let mut kept = case.round.aftermath.kept.iter().filter(|kept| kept.node == node);
     let is_kept = kept.any(|kept| kept.timeline == timeline && has_all(kept));
-    let (most, fork) = (position(most), position(fork));
+    let (most, fork) = (position_text(most), position_text(fork));
     let text = format!(
         "{node} had flushed {most} on timeline {timeline}, which the others left at {fork}, and keeps nothing of it"
     );

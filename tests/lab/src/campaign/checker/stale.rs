@@ -11,8 +11,9 @@
 //!
 //! So this cannot see what a node had that went away for a moment during the election.
 
-use super::case::{Case, is_beyond, moment, position};
+use super::case::{Case, is_beyond, moment};
 use crate::campaign::fault::Kind;
+use crate::campaign::position_text;
 use crate::campaign::record::{Finding, Micros, Promotion, Sight, Verdict};
 
 /// How long before a promotion a node must have answered to count as present.
@@ -36,7 +37,7 @@ fn ahead(case: &Case<'_>, node: &str, promotion: &Promotion) -> Option<Finding> 
     let in_time =
         sights.filter(|sight| sight.standby && sight.timeline == promotion.parent && sight.answered <= undecided);
     let most = in_time.filter(|sight| is_beyond(sight.lsn, promotion.fork)).max_by_key(|sight| sight.lsn)?;
-    let (has, at, fork) = (position(most.lsn), moment(most.answered), position(promotion.fork));
+    let (has, at, fork) = (position_text(most.lsn), moment(most.answered), position_text(promotion.fork));
     let (new, timeline, parent) = (&promotion.node, promotion.timeline, promotion.parent);
     let text = format!(
         "{new} was promoted to timeline {timeline} from {fork} on timeline {parent}, when {node} was there with {has} \

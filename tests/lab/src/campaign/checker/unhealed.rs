@@ -3,10 +3,11 @@
 //! beside it, on a node that has written on that timeline or was seen with WAL beyond the fork. What explains failed actions
 //! stands in `explained`.
 
-use super::case::{Case, position};
+use super::case::Case;
 use super::explained::is_explained;
 use crate::campaign::commands::record::Command;
 use crate::campaign::fault::Kind;
+use crate::campaign::position_text;
 use crate::campaign::record::{Finding, KeptAside, Promotion, Verdict};
 use crate::profile::Rejoin;
 
@@ -32,7 +33,7 @@ fn not_accepted(case: &Case<'_>) -> Option<String> {
 }
 
 fn without_reason(kept: &KeptAside) -> String {
-    let (node, directory, timeline, fork) = (&kept.node, &kept.directory, kept.timeline, position(kept.fork));
+    let (node, directory, timeline, fork) = (&kept.node, &kept.directory, kept.timeline, position_text(kept.fork));
     format!("{node} keeps {directory} aside, and had nothing of its own on timeline {timeline} beyond {fork}")
 }
 

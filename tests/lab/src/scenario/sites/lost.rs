@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::{assert_no_clone, assert_no_rewind_or_clone, kept_anywhere};
+use crate::campaign::{position, position_text};
+use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
 use crate::harness::sites::{Site, demand, eventually};
@@ -25,9 +27,10 @@ pub(crate) fn and_the_way_back(lab: &Lab) -> Verdict {
     let asked =
         new.expect(new.console(), issue["last_resort"]["command"].as_str().unwrap_or("false"), &[UNCONFIRMED])?;
     let received = new.sql(new.leader_and_follower()?[0], "select pg_last_wal_receive_lsn()")?;
-    // PostgreSQL 19 pads the second half with zeros, and pgbaton does not.
-    let (high, low) = received.split_once('/').unwrap_or_default();
-    assert_says(&asked, &[&format!("up to {high}/{} on", low.trim_start_matches('0')), "--yes"])?;
+    let Some(received) = position(&received) else {
+        return unexpected(format!("'{received}' is no WAL position"));
+    };
+    assert_says(&asked, &[&format!("up to {} on", position_text(received)), "--yes"])?;
     demand(!new.has_ticket()?, "the ticket was granted without a confirmation")?;
     let warning = new.take_over_from_lost_site()?;
     let report = writers.judge(&new, Some(&warning))?;
