@@ -67,7 +67,7 @@ LAB_OPTIONS ?=
 .PHONY: build install lab-deps lab-build lab-check deb lab lab-down demo demo-sites lab-scenarios bench
 
 # Without MAKEFLAGS cargo uses all cores, however many jobs make has.
-CARGO_BUILD = MAKEFLAGS= $(CARGO) build --profile $(BUILD) --locked
+CARGO_BUILD = MAKEFLAGS= $(NICE) $(CARGO) build --profile $(BUILD) --locked
 build: has-cargo
 	$(CARGO_BUILD) --package pgbaton
 
@@ -140,10 +140,11 @@ lab-build: has-cargo
 	$(CARGO_BUILD) --package pgbaton-lab
 
 # All that a cluster needs. Installing packages keeps at most one core busy, so a build runs beside it.
+# The image takes longest and cannot use a second core, so that build gives way to it.
 .PHONY: lab-ready lab-image
 lab-ready: lab-check has-cargo
 	@$(MAKE) --no-print-directory --jobs=2 lab-deps lab-build
-	@$(MAKE) --no-print-directory --jobs=2 lab-image deb
+	@$(MAKE) --no-print-directory --jobs=2 lab-image deb NICE=nice
 
 lab-image:
 	@$(LAB) sandbox -- true
@@ -236,6 +237,8 @@ lab-down: lab-build
 # Nothing stays up afterwards, whatever the end was.
 demo demo-sites: BUILD = demo
 demo demo-sites: DEB_DIR = $(TARGET)/demo/deb
+# This package never leaves the machine, and its binary is large.
+demo demo-sites: export DPKG_DEB_COMPRESSOR_TYPE = none
 demo demo-sites:
 	@$(MAKE) --no-print-directory lab-ready BUILD=$(BUILD) DEB_DIR=$(DEB_DIR)
 	@status=0; $(LAB) $@ --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
