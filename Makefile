@@ -157,11 +157,11 @@ deb: build
 	$(PACK) $(TARGET)/$(BUILD) $(DEB_DIR) >/dev/null
 
 .PHONY: test test-long lint
-# The scenarios wait much of their time, so the other tests are compiled beside them.
+# The scenarios wait much of their time, so the other tests are compiled beside them, and the model checkers run there.
 test: export LAB_LAYER = 15+17-servers
 test: lab-ready
-	@$(MAKE) --no-print-directory --keep-going --jobs $(SHARD_TARGETS) test-build SHORT=1
-	@$(MAKE) --no-print-directory test-agent SHORT=1
+	@$(MAKE) --no-print-directory --keep-going --jobs $(SHARD_TARGETS) test-computing SHORT=1
+	@$(MAKE) --no-print-directory test-agent SHORT=1 COMPUTED=1
 
 test-long: lab-ready
 	@command -v micromamba >/dev/null || echo "make: micromamba is missing: the scenarios with other versions of PostgreSQL will fail" >&2

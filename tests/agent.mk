@@ -5,6 +5,7 @@
 #   SUBJECT="a b"     runs only those of tests/servers: election, rejoin, sync, slots, lifecycle, operator,
 #                     or a part of one, such as rejoin::tablespaces or slots::NAME_OF_A_TEST
 #   THREADS=N         runs so many of tests/servers at a time
+#   COMPUTED=1        leaves out what test-computing runs
 
 # These tests wait much of their time.
 THREADS ?= $(shell echo $$(($$(nproc) * 2)))
@@ -15,12 +16,21 @@ HOST_TESTS = sys::cgroup:: instance::tickle::
 LONG_TESTS = $(if $(SHORT),,--include-ignored)
 # Without the colons, "sync" would match every test that has the word in its name.
 SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(subject)),,::))
+# These keep all cores busy for minutes, but have no deadline and need no sandbox.
+COMPUTING = site_model sync_model mutants safety sources
+# Cargo has no option that leaves a test target out, so the others are found where it looks for them.
+FOUND = $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
+NOT_COMPUTING = --lib --bins $(addprefix --test ,$(filter-out servers $(COMPUTING),$(FOUND)))
 
-.PHONY: test-build
+.PHONY: test-build test-computing
 test-build:
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run --package pgbaton-lab
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run --test servers
+
+test-computing: test-build
+	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet $(COMPUTING:%=--test %) -- --include-ignored
+	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --doc
 
 # `cargo test` draws the same cases in every run. The property tests are among the library's unit tests.
 .PHONY: test-properties
@@ -33,7 +43,7 @@ test-properties: has-cargo
 test-agent: lab-deps lab-build
 ifeq ($(SUBJECT),)
 	$(if $(ONLY),,$(CARGO_TEST) --package pgbaton-lab)
-	$(CARGO_TEST) $(SANDBOX_RUNNER) -- --include-ignored $(HOST_TESTS:%=--skip %)
+	$(CARGO_TEST) $(SANDBOX_RUNNER) $(if $(COMPUTED),$(NOT_COMPUTING)) -- --include-ignored $(HOST_TESTS:%=--skip %)
 	$(CARGO_TEST) --lib -- --include-ignored $(HOST_TESTS)
 endif
 ifeq ($(filter-out pgbaton,$(ONLY)),)
