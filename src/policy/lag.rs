@@ -74,9 +74,45 @@ pub fn is_due(published: &[Lag], age: Duration, now: &[Lag]) -> bool {
     published.len() != now.len() || !now.iter().all(|new| published.iter().any(|old| stands(old, new)))
 }
 
+/// The bounds that replace the `published` ones, if that is due.
+///
+/// Under a bulk load the standbys' lags swing in turns. If raising one bound lowered the others, the next monitor would
+/// have to raise those again. A standby that comes or goes does lower them, or one that reconnects every few seconds would
+/// keep the others' bounds high for good.
+pub(crate) fn to_publish(published: &[Lag], age: Duration, now: &[Lag]) -> Option<Vec<Lag>> {
+    if !is_due(published, age, now) {
+        return None;
+    }
+    let mut next = now.to_vec();
+    if age < REST && published.len() == now.len() {
+        for new in &mut next {
+            if let Some(old) = published.iter().find(|old| old.node == new.node) {
+                (new.behind, new.unreplayed) = (new.behind.max(old.behind), new.unreplayed.max(old.unreplayed));
+            }
+        }
+    }
+    Some(next)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn raising_one_bound_lowers_no_other() {
+        let lag = |node: &str, behind: u64, unreplayed: u64| Lag {
+            node: node.parse().unwrap(),
+            behind: behind << 20,
+            unreplayed: unreplayed << 20,
+        };
+        let (published, now) = ([lag("a", 64, 16), lag("b", 16, 64)], [lag("b", 64, 16), lag("a", 16, 16)]);
+        let raised = to_publish(&published, REST / 2, &now).unwrap();
+        assert_eq!(raised, [lag("b", 64, 64), lag("a", 64, 16)]);
+        assert_eq!(to_publish(&raised, REST / 2, &published), None);
+
+        assert_eq!(to_publish(&published, REST, &now).unwrap(), now);
+        assert_eq!(to_publish(&published, REST / 2, &now[1..]).unwrap(), now[1..]);
+    }
 
     #[test]
     fn a_bound_is_raised_at_once_and_lowered_late() {

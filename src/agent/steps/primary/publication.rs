@@ -13,7 +13,7 @@ use crate::instance::wal::timelines;
 use crate::instance::{Sending, Session};
 use crate::policy::archive::ArchiveMode;
 use crate::policy::election::durable::Durable;
-use crate::policy::lag::{Lag, is_due};
+use crate::policy::lag::{Lag, to_publish};
 use crate::sys::{Deadline, Running};
 use crate::types::{Failure, Record, Stored, Timeline};
 
@@ -114,10 +114,9 @@ pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending,
 
 /// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
 pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
-    if !is_due(&reports::parse_lag(&before.published.lag), before.published.lag_published.elapsed(), lags) {
-        return;
-    }
-    let text = reports::lag_text(lags);
+    let published = reports::parse_lag(&before.published.lag);
+    let Some(lags) = to_publish(&published, before.published.lag_published.elapsed(), lags) else { return };
+    let text = reports::lag_text(&lags);
     if reports::publish_lag(cx.cluster(), &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
         cx.notes.change(|notes| (notes.published.lag, notes.published.lag_published) = (text, Timer::now()));
     }
