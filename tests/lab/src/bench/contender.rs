@@ -129,6 +129,7 @@ impl Contender {
                  advises",
                 "if a standby has no score before a round, a monitor is run by hand on the primary to set it at \
                  once and not after up to 15 s",
+                "the WAL senders that a switchover leaves on the old primary are ended before the next round",
                 "after a lost node the cluster is built anew, outside of the measurement: it cannot take the old primary \
                  back",
             ],

@@ -204,7 +204,11 @@ impl Stage {
         }
         lab.clear_moves()?;
         lab.run_somewhere(&["crm_resource", "--cleanup"])?;
-        self.wait_until_ready(lab, PATIENCE)
+        self.wait_until_ready(lab, PATIENCE)?;
+        if self.contender == Contender::Paf {
+            end_wal_senders_of_standbys(lab)?;
+        }
+        Ok(())
     }
 
     /// What a hand has to do before a cluster that was shut down in order can come up again.
@@ -246,6 +250,16 @@ impl Stage {
             })
         })
     }
+}
+
+/// PAF's `demote` starts the server as a standby while it still has the address, so the other standbys connect to it. When
+/// the address has moved, those WAL senders keep a core busy each. All nodes share the cores, so the next round would pay.
+fn end_wal_senders_of_standbys(lab: &Lab) -> Result<()> {
+    let end = "select count(pg_terminate_backend(pid)) from pg_stat_replication";
+    for standby in lab.standbys()? {
+        wait::until_true("a standby without WAL senders", PATIENCE, || Ok(sql_on(&standby, end)?.trim() == "0"))?;
+    }
+    Ok(())
 }
 
 /// Under the floor every node takes writes all the time, so that the client waits for Pacemaker and the address alone.
