@@ -132,9 +132,9 @@ has-pip:
 # Programs that the lab needs on the machine itself. None of them brings a service.
 APT_INSTALL = apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
 lab-deps: lab-check
-	@(command -v mmdebstrap && command -v ip && command -v pkill && command -v dh && command -v mkfs.ext4 && command -v xfs_io && command -v vde_switch && command -v wirefilter && command -v nft && \
+	@(command -v mmdebstrap && command -v ip && command -v pkill && command -v dh && command -v mkfs.ext4 && command -v xfs_io && command -v vde_switch && command -v wirefilter && command -v nft && command -v jq && \
 		$(if $(LAB_MIRROR),test -e /usr/share/keyrings/debian-archive-keyring.gpg,apt-get indextargets | grep '^Origin: Debian')) >/dev/null || \
-		{ $(APT_INSTALL) mmdebstrap iproute2 nftables procps e2fsprogs xfsprogs vde-switch vde-wirefilter debhelper debian-archive-keyring; }
+		{ $(APT_INSTALL) mmdebstrap iproute2 nftables procps e2fsprogs xfsprogs vde-switch vde-wirefilter jq debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
 	$(CARGO_BUILD) --package pgbaton-lab

@@ -18,9 +18,13 @@ LONG_TESTS = $(if $(SHORT),,--include-ignored)
 SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(subject)),,::))
 # These keep all cores busy for minutes, but have no deadline and need no sandbox.
 COMPUTING = site_model sync_model mutants safety sources
-# Cargo has no option that leaves a test target out, so the others are found where it looks for them.
-FOUND = $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
-NOT_COMPUTING = --lib --bins $(addprefix --test ,$(filter-out servers $(COMPUTING),$(FOUND)))
+# Cargo has no option that leaves a test target out, so it is asked for those that a plain `cargo test` runs.
+PACKAGES_TESTED = $(if $(ONLY),.packages[] | select(.name | IN($$ARGS.positional[])),\
+	.workspace_default_members[] as $$id | .packages[] | select(.id == $$id))
+TEST_TARGETS = $(or $(shell $(CARGO) metadata --locked --no-deps --format-version 1 | \
+	jq --raw-output '$(PACKAGES_TESTED) | .targets[] | select(.kind == ["test"] and .test).name' --args $(ONLY)),\
+	$(error cargo metadata and jq have named no test target))
+NOT_COMPUTING = --lib --bins $(addprefix --test ,$(filter-out $(COMPUTING),$(TEST_TARGETS)))
 
 .PHONY: test-build test-computing
 test-build:
@@ -29,7 +33,7 @@ test-build:
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run --test servers
 
 test-computing: test-build
-	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet $(COMPUTING:%=--test %) -- --include-ignored
+	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet $(addprefix --test ,$(filter $(COMPUTING),$(TEST_TARGETS))) -- --include-ignored
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --doc
 
 # `cargo test` draws the same cases in every run. The property tests are among the library's unit tests.
