@@ -13,7 +13,7 @@ use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
     Degraded, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SyncMethod, SyncMode, Transfer,
-    UseSlots, stable_hash, start_option,
+    UnloggedData, UseSlots, stable_hash, start_option,
 };
 
 parameters! {
@@ -218,6 +218,18 @@ parameters! {
             logical subscriber gets ahead of them. On a former primary it drops each failover slot that the new one \
             has, so that the server can copy it. This has no effect before PostgreSQL 17, or without `slots`. See \
             pgbaton-slots(7) for what PostgreSQL needs.",
+    }
+
+    unlogged: String => UnloggedData {
+        parser: one_of(&[("keep", UnloggedData::Keep), ("discard", UnloggedData::Discard)]),
+        expected: "'keep' or 'discard'",
+        default: Value("keep"),
+        reloadable: true,
+        short: "Unlogged tables and sequences in a planned step: `keep` or `discard`",
+        long: "Only the primary has the contents of unlogged tables and sequences. With `keep` a command refuses to \
+            move the primary while there are any, and restarts it in place. With `discard` they count as a cache, \
+            which a planned step may empty. A crash or a failover empties them in any case. See \
+            pgbaton-switchover(7).",
     }
 
     degraded: String => Degraded {

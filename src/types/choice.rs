@@ -20,6 +20,15 @@ pub enum Degraded {
     Hide,
 }
 
+/// What a planned step may do to unlogged tables and sequences (the parameter `unlogged`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnloggedData {
+    /// It keeps their contents, or is refused.
+    Keep,
+    /// They are a cache, and it may empty them.
+    Discard,
+}
+
 /// Which server the standbys follow (the parameter `follow`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Follow {

@@ -27,7 +27,7 @@ mod text;
 mod transfer;
 mod vote;
 
-pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UseSlots};
+pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UnloggedData, UseSlots};
 pub(crate) use conninfo::percent_decoded;
 pub use conninfo::{Conninfo, ConninfoError};
 pub(crate) use decision::Decision;
