@@ -107,14 +107,9 @@ pub fn work_statements() -> Vec<String> {
 /// Names each `logical_slot`.
 pub(crate) const LOGICAL_SLOTS: &str = "select slot_name as logical_slot from pg_replication_slots where slot_type = 'logical' and not temporary order by 1";
 
-/// Names each `left_slot`: a logical one that another program uses, and that the next primary will not have. Also names each
-/// `receivers_slot`, a physical one of another program, whose receiver may be away just now.
-pub(crate) const SLOTS_LEFT_BEHIND: [&str; 2] = [
-    "select slot_name as left_slot from pg_replication_slots slot where slot_type = 'logical' \
-     and active and not temporary and not to_jsonb(slot) @> '{\"failover\": true}' order by 1",
-    "select slot_name as receivers_slot from pg_replication_slots where slot_type = 'physical' \
-     and not temporary and slot_name !~ '^(pgbaton|joining|copying)_' order by 1",
-];
+/// Names each `receivers_slot`, a physical one of another program, whose receiver may be away just now.
+pub(crate) const RECEIVERS_SLOTS: &str = "select slot_name as receivers_slot from pg_replication_slots \
+     where slot_type = 'physical' and not temporary and slot_name !~ '^(pgbaton|joining|copying)_' order by 1";
 
 /// Reads their answer.
 #[must_use]

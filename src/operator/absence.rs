@@ -31,8 +31,11 @@ pub(super) struct Resources {
 
 impl Examined {
     fn of(context: Context, node: &str) -> Result<Self, Error> {
-        let facts = context.facts(context.options.deadline(10))?;
+        let mut facts = context.facts(context.options.deadline(10))?;
         let member = named(&facts.overview, node)?.clone();
+        if facts.overview.leader() == Some(&member) {
+            facts = context.with_planned_move(facts, None);
+        }
         Ok(Examined { findings: judge_all(&facts), context, facts, member })
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::error::{Error, Exit};
+use super::error::{Error, Exit, refused_unchanged};
 use super::ignoring;
 use super::options::Options;
 use super::output::Output;
@@ -16,8 +16,9 @@ use crate::policy::findings::views::{Findings, Found};
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned};
+use crate::policy::site::facts::Other;
 use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
-use crate::survey::{findings, overview};
+use crate::survey::{findings, overview, planned_move};
 use crate::sys::{Deadline, concurrently};
 use crate::types::{NodeName, excerpt, listed};
 
@@ -121,7 +122,24 @@ impl Context {
 
     /// The facts for a command that makes another node the primary.
     pub(super) fn facts_for_move(&self, deadline: Deadline) -> Result<Facts, Error> {
+        Ok(self.with_planned_move(self.facts_for_restart(deadline)?, None))
+    }
+
+    /// Those of them that matter if the primary stays where it is.
+    pub(super) fn facts_for_restart(&self, deadline: Deadline) -> Result<Facts, Error> {
         gather_facts(deadline, |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit))
+    }
+
+    /// Adds what a move of the primary would destroy, also one to the `other` site. That has a time of its own, since
+    /// running out of it is a refusal.
+    pub(super) fn with_planned_move(&self, facts: Facts, other: Option<&Other>) -> Facts {
+        Facts { planned_move: planned_move::gather(&facts, other, self.options.deadline(15)), ..facts }
+    }
+
+    /// Refuses a step other than a switchover that ends the running primary, if it destroys something. `node` comes next.
+    pub(super) fn permit_successor(&self, node: &NodeName, other: Option<&Other>) -> Result<(), Error> {
+        let facts = self.with_planned_move(self.facts(self.options.deadline(6))?, other);
+        gate::permit(&judge_all(&facts), &facts.overview, Operation::Succeed(node)).map_err(refused_unchanged)
     }
 
     /// What follows from an overview and the CIB, without asking anybody.

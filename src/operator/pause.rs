@@ -5,17 +5,19 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::change::settled;
-use super::context::Context;
+use super::context::{Context, named};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
+use super::ignoring;
 use super::options::{Options, duration};
 use super::output::Tone;
 use crate::cluster::{pause, scheduler, site};
 use crate::policy::overview::definition::Pause;
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::outlook::{difference, unwatched_loss};
-use crate::policy::overview::pacemaker::{Member, Presence, in_words};
+use crate::policy::overview::pacemaker::{Member, Planned, Presence, in_words};
 use crate::sys::now;
+use crate::types::Role;
 
 /// Longer than an action that was under way usually takes.
 const WAIT: Duration = Duration::from_secs(60);
@@ -38,6 +40,7 @@ pub struct PauseArguments {
 /// End a pause
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton resume")]
+#[command(arg = ignoring::option())]
 pub struct ResumeArguments {
     /// Resume even if Pacemaker will then recover or move something
     #[arg(short, long)]
@@ -117,6 +120,16 @@ fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
         }
     }
     let plan = context.plan_of(&pause::in_copy(&context.snapshot.cib, &context.definition, None))?;
+    // A constraint that was added meanwhile may move a primary that is well.
+    let is_well = |it: &&Member| !it.has_failed && overview.server(&it.name).is_some_and(|it| it.role == Role::Primary);
+    if let Some(primary) = overview.leader().filter(is_well) {
+        let moves = |it: &&Planned| {
+            it.resource == context.definition.resource && it.ends_promoted && it.node != primary.name.as_str()
+        };
+        if let Some(next) = plan.iter().find(moves) {
+            context.permit_successor(&named(&overview, &next.node)?.name, None)?;
+        }
+    }
     news.extend((!plan.is_empty()).then(|| format!("Pacemaker will {}", in_words(&plan))));
     news.iter().for_each(|line| context.out.labelled(Tone::Warning, "warn  ", line));
     course::begin(yes || news.is_empty(), "Resume?", "yes")

@@ -30,7 +30,7 @@ const REPORTED: Duration = Duration::from_secs(15);
 
 const WAIT: &str = "180s";
 
-/// Restart servers one by one, the primary by a switchover
+/// Restart servers one by one, the primary by a switchover if that loses nothing
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton restart --pending")]
 #[command(arg = ignoring::option())]
@@ -79,7 +79,13 @@ fn restart(options: &Options, arguments: &Arguments) -> Outcome {
     let context = change::settled(&context)?;
     let facts = context.facts_for_move(options.deadline(6))?;
     let (findings, before) = (judge_all(&facts), facts.overview);
-    let steps = plan(&context, &before, arguments)?;
+    let mut steps = plan(&context, &before, arguments)?;
+    if let Some((node, manner)) = steps.iter_mut().find(|(_, manner)| *manner == Manner::Switchover) {
+        if let Some(loss) = gate::loss_by_any_move(&findings, &before) {
+            *manner = Manner::InPlace;
+            context.out.labelled(Tone::Plain, "note  ", &format!("{node} stays the primary: {loss}"));
+        }
+    }
     for (node, manner) in &steps {
         // The switchover's target is chosen later: the restarts before it may cure what speaks against one.
         let operation = if *manner == Manner::Switchover { Operation::HandOver } else { Operation::Restart(node) };

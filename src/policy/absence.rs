@@ -94,6 +94,12 @@ impl Absence<'_> {
                 movable_primary(overview, self.findings)?;
                 choose_target(overview, self.findings, &node)?;
             }
+            // The election may choose any of them.
+            IfPrimary::FailOver if self.is_primary() => {
+                for next in self.next_primaries() {
+                    gate::permit(self.findings, overview, Operation::Succeed(&next.name))?;
+                }
+            }
             IfPrimary::Refuse | IfPrimary::SwitchOver | IfPrimary::FailOver => {}
         }
         match remains {
@@ -243,6 +249,16 @@ mod tests {
         for (changes, index, expected) in rows {
             let verdict = verdict(&facts(changes), *index, Remains::Primary, IfPrimary::SwitchOver);
             assert!(verdict.starts_with(expected), "{verdict}, not {expected}");
+        }
+    }
+
+    #[test]
+    fn neither_a_drain_nor_a_drill_empties_unlogged_tables() {
+        let facts =
+            Facts { planned_move: Some(crate::policy::findings::planned_move::tests::with_unlogged()), ..facts(&[]) };
+        for if_primary in [IfPrimary::SwitchOver, IfPrimary::FailOver] {
+            assert!(verdict(&facts, 0, Remains::Primary, if_primary).ends_with("[unlogged]"));
+            assert_eq!(verdict(&facts, 1, Remains::Primary, if_primary), "yes []");
         }
     }
 

@@ -52,6 +52,8 @@ pub(crate) struct ServerReadings {
     pub unnamed: Option<Unnamed>,
     pub password: Option<Password>,
     pub collations: Collations,
+    /// A database that has recorded another version.
+    pub changed_collation: Option<String>,
 }
 
 /// The version that the node's library has for each locale of a database.
@@ -232,6 +234,8 @@ pub(crate) enum Warning {
     CertificateNotLoaded(NotLoaded),
     CertificateLacksName(Unnamed),
     PasswordExpires(Password),
+    /// The primary's library has another collation version than this database has recorded.
+    CollationChanged(String),
     SlotRetains(SlotUse),
     SlotStopsVacuum(OldXmin),
 }
@@ -341,6 +345,7 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     warnings.extend(of_archive(&server.archive));
     warnings.extend(server.certificates.iter().filter(|it| is_near(it.ends)).cloned().map(Warning::CertificateExpires));
     warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));
+    warnings.extend(server.changed_collation.clone().map(Warning::CollationChanged));
     warnings.extend(server.unnamed.clone().map(Warning::CertificateLacksName));
     warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));
     warnings.extend(server.slots.iter().filter(|slot| slot.is_forgotten()).cloned().map(Warning::SlotRetains));

@@ -13,7 +13,9 @@ use std::time::Instant;
 
 use super::node::{Node, ONE_LOOK};
 use super::snapshot::Snapshot;
-use super::{access, configuration, doctor, next_start, overview, pgbouncer, replay_time, site, unlogged, warnings};
+use super::{
+    access, configuration, doctor, next_start, overview, pgbouncer, planned_move, replay_time, site, warnings,
+};
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, zones};
@@ -171,13 +173,10 @@ pub(crate) fn for_doctor(
         sites.denied = site::denied(snapshot, definition, &sites.view, sooner);
         sites.missing_rules = sites.view.other.is_ok().then(|| site::missing_hba_rules(snapshot, definition, deadline));
     }
-    let overview = facts.overview.clone();
+    let planned_move = planned_move::gather(&facts, None, deadline.at_most(deadline.remaining() / 3));
     let poolers = || pgbouncer::gather(snapshot, definition, deadline);
-    let ((poolers, unlogged), ()) = concurrently(
-        || concurrently(poolers, || unlogged::gather(&overview, deadline)),
-        || doctor::add_setup(&mut facts, deadline),
-    );
-    Ok(Facts { poolers, unlogged, ..facts })
+    let (poolers, ()) = concurrently(poolers, || doctor::add_setup(&mut facts, deadline));
+    Ok(Facts { poolers, planned_move, ..facts })
 }
 
 /// What the agents have published beside [`Facts::published`].

@@ -48,6 +48,9 @@ fn of_server(
         collations: forewarning::collations(session, configured.version, deadline).ok()?,
         ..ServerReadings::default()
     };
+    if configured.version >= 15 && !readings.collations.is_empty() {
+        readings.changed_collation = forewarning::changed_collation(session, deadline).ok()?;
+    }
     let conninfo = upstream::read(session, deadline).ok()?.and_then(|upstream| upstream.conninfo.ok());
     let conninfo = conninfo.filter(|conninfo| !conninfo.expose().trim().is_empty());
     if let Some(conninfo) = &conninfo {

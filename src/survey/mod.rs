@@ -5,6 +5,7 @@
 
 mod access;
 mod configuration;
+mod databases;
 pub mod directory;
 pub mod doctor;
 pub mod election;
@@ -20,6 +21,7 @@ pub mod overview;
 mod pause;
 pub mod peers;
 pub(crate) mod pgbouncer;
+pub(crate) mod planned_move;
 pub mod position;
 pub mod primary;
 pub mod records;
@@ -33,7 +35,7 @@ pub mod snapshot;
 pub(crate) mod standby_health;
 pub mod sync;
 pub mod timeline;
-pub(crate) mod unlogged;
+mod unlogged;
 pub(crate) mod warnings;
 
 // The paths of earlier releases.

@@ -1,47 +1,80 @@
-//! The unlogged tables of all databases. The local server is asked: a standby has the catalogs too, and the replication
-//! role is seldom let into every database.
+//! The unlogged data of all databases.
+//!
+//! The primary's files tell of it in one query, however many databases there are. That takes the rights for a rewind.
+//! Without those, each database's catalog is read.
 
-use super::overview;
-use crate::instance::Instance;
-use crate::instance::peer::{Answer, Route, SQL};
-use crate::policy::doctor::facts::Unlogged;
+use super::databases;
+use crate::instance::peer::Answer;
+use crate::policy::doctor::facts::Known;
+use crate::policy::findings::facts::Unlogged;
+use crate::policy::findings::planned_move::NAMED_DATABASES;
 use crate::policy::overview::facts::Overview;
 use crate::sys::Deadline;
+use crate::types::{NodeName, joined};
 
-/// A limit of -2 marks a database whose removal was interrupted.
-const DATABASES: &str = "select datname from pg_database where datallowconn and datconnlimit <> -2 order by 1";
+/// The file numbers of the unlogged data, by database. Each unlogged relation has an `_init` fork. A table's is empty, and
+/// its main fork grows with the first row. A sequence's has one page that ends with `SEQ_MAGIC` (sequence.c). Its value
+/// may be only in shared buffers, so it always counts. The other forks are indexes'.
+pub(super) const FILES: &str = "with directories as (select datname, 'base/' || oid as directory from pg_database \
+     union all select datname, format('pg_tblspc/%s/PG_%s_%s/%s', space.oid, \
+     current_setting('server_version_num')::int / 10000, catalog_version_no, db.oid) \
+     from pg_database db, pg_tablespace space, pg_control_system() where spcname not in ('pg_default', 'pg_global')), \
+     forks as materialized (select datname, directory || '/' || left(name, -5) as main, left(name, -5) as file \
+     from directories, pg_ls_dir(directory, true, false) as name where name ~ '^[0-9]+_init$'), \
+     found as (select datname, json_agg(file::bigint) as files from forks, pg_stat_file(main || '_init', true) as init \
+     where case when init.size = 0 then (pg_stat_file(main, true)).size > 0 else init.size = \
+     current_setting('block_size')::int and encode(pg_read_binary_file(main || '_init', init.size - 8, 4, true), 'hex') \
+     in ('17170000', '00001717') end group by 1) \
+     select coalesce(json_object_agg(datname, files), '{}') as unlogged_files from found";
 
-const TABLES: &str = "select count(*) as tables, min(oid::regclass::text) as first from pg_class \
-     where relpersistence = 'u' and relkind = 'r'";
+const RELATIONS: &str = "select oid::regclass::text as relation from pg_class where relpersistence = 'u'";
 
-/// Asks one database after the other, to take only one connection.
-pub(crate) fn gather(overview: &Overview, deadline: Deadline) -> Unlogged {
-    let mut found = Unlogged::default();
-    let databases = match ask(overview, &overview.definition.parameters().pgdatabase, DATABASES, deadline) {
-        Ok(answer) => answer,
-        Err(why) => return Unlogged { unknown: Some(why), ..found },
+/// A standby cannot tell whether a table is empty.
+const MAY_HAVE_DATA: &str = "case when relkind = 'r' and not pg_is_in_recovery() then pg_relation_size(oid) > 0 \
+     else relkind in ('r', 'S') end";
+
+/// `answer` is the primary's, to [`FILES`].
+pub(super) fn gather(
+    overview: &Overview,
+    primary: &NodeName,
+    answer: &Known<Answer>,
+    deadline: Deadline,
+) -> Known<Vec<Unlogged>> {
+    let answer = answer.as_ref()?;
+    let Some(Ok(files)) = answer.text("unlogged_files").map(serde_json::from_str::<Files>) else {
+        return by_catalogs(overview, deadline).map_err(|why| format!("{primary} does not list its files, and {why}"));
     };
-    for database in databases.all("datname") {
-        let read =
-            |answer: Answer| answer.get("tables").zip(answer.get("first")).ok_or("pg_class cannot be read".to_owned());
-        match ask(overview, database, TABLES, deadline).and_then(read) {
-            Ok((0, _)) => {}
-            Ok((count, first)) => found.tables.push((database.to_owned(), count, first)),
-            Err(why) => _ = found.unknown.get_or_insert(format!("database {database}: {why}")),
-        }
+    let mut found = Vec::new();
+    for (database, files) in files {
+        // The names only make a better message.
+        let condition = format!("relkind in ('r', 'S') and relfilenode in ({})", joined(&files, ","));
+        let names = (found.len() < NAMED_DATABASES).then(|| relations(overview, &database, &condition, deadline));
+        found.push(Unlogged { database, relations: names.and_then(Result::ok).unwrap_or_default() });
     }
-    found
+    Ok(found)
 }
 
-fn ask(overview: &Overview, database: &str, statement: &str, deadline: Deadline) -> Result<Answer, String> {
-    overview::instance(overview.source, &overview.definition).map_err(|silence| silence.why().to_owned())?;
-    // That it has answered also shows that its disk does not hang.
-    overview.here.as_ref().and_then(|here| overview.server(here)).ok_or("no server answers on this node")?;
-    if deadline.has_passed() {
-        return Err("the time is up; raise --timeout".to_owned());
+type Files = std::collections::BTreeMap<String, Vec<u32>>;
+
+/// Asks one database after the other, to take only one connection. What is found outweighs what cannot be read.
+fn by_catalogs(overview: &Overview, deadline: Deadline) -> Known<Vec<Unlogged>> {
+    let (mut found, mut unread) = (Vec::new(), None);
+    for database in databases::all(overview, deadline)? {
+        match relations(overview, &database, MAY_HAVE_DATA, deadline) {
+            Ok(relations) if relations.is_empty() => {}
+            Ok(relations) => found.push(Unlogged { database, relations }),
+            Err(why) => unread = unread.or(Some(why)),
+        }
     }
-    let mut parameters = overview.definition.parameters();
-    database.clone_into(&mut parameters.pgdatabase);
-    let instance = Instance::new(&parameters, &overview.definition.resource);
-    Route::local(&instance).ok_or("the server does not run")?.ask(&instance, &[SQL], &[statement.to_owned()], deadline)
+    match unread {
+        Some(why) if found.is_empty() => Err(why),
+        Some(_) | None => Ok(found),
+    }
+}
+
+fn relations(overview: &Overview, database: &str, condition: &str, deadline: Deadline) -> Known<Vec<String>> {
+    let answer = databases::ask(overview, database, &format!("{RELATIONS} and {condition}"), deadline)?;
+    let mut names: Vec<_> = answer.all("relation").into_iter().filter(|it| !it.is_empty()).map(str::to_owned).collect();
+    names.sort();
+    Ok(names)
 }

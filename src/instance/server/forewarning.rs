@@ -120,9 +120,21 @@ pub(crate) fn password(session: &Session, role: &str, deadline: Deadline) -> Res
     Ok(ends.map(|ends| Password { role: role.to_owned(), ends }))
 }
 
+/// Gives each `locale` of a database with its `version`, on a server of this major version.
+pub(crate) fn collations_sql(version: u32) -> &'static str {
+    if version >= 15 { OF_DATABASES } else { OF_COLLATIONS }
+}
+
+/// On a primary from version 15 on, the first database that has recorded another collation version than it gets now.
+pub(crate) fn changed_collation(session: &Session, deadline: Deadline) -> Result<Option<String>, SqlError> {
+    let sql = "select datname from pg_database where not pg_is_in_recovery() \
+         and datcollversion <> pg_database_collation_actual_version(oid) order by 1 limit 1";
+    session.value(sql, deadline)
+}
+
 /// The locale `C` has no version, and is left out.
 pub(crate) fn collations(session: &Session, version: u32, deadline: Deadline) -> Result<Collations, SqlError> {
-    match session.query(if version >= 15 { OF_DATABASES } else { OF_COLLATIONS }, deadline) {
+    match session.query(collations_sql(version), deadline) {
         Ok(rows) => Ok(rows.iter().filter_map(|row| row.get("locale").zip(row.get("version"))).collect()),
         // A locale that this node lacks must not hide the other warnings.
         Err(SqlError::Refused(_)) => Ok(Collations::new()),

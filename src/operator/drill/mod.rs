@@ -13,6 +13,7 @@ use super::absence::{Examined, Handover, Resources};
 use super::change;
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
+use super::ignoring;
 use super::options::{Options, duration};
 use super::output::Tone;
 use super::pgbouncer::plan::Pausing;
@@ -30,6 +31,7 @@ const MISWIRED: &str = "a device that is wired wrongly resets another machine, w
 /// Prove that fencing resets a node and no other, and that the node returns
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton drill srv2")]
+#[command(arg = ignoring::option())]
 pub(super) struct Arguments {
     /// The node to fence; not this one
     node: String,

@@ -316,6 +316,7 @@ fn go_above(sites: &Sites, theirs: Timeline, arguments: &Arguments) -> Result<()
              status at the other site shows the number"
         )));
     }
+    context.permit_successor(&primary.name, None)?;
     let mut promoted = None;
     if !arguments.dry_run {
         let question = format!("Disconnect all clients of {}, and give up what only the other site has?", primary.name);

@@ -7,7 +7,6 @@ use serde_json::json;
 use super::ticket::{Sites, with_client};
 use crate::cluster::booth::Change;
 use crate::cluster::{ballots, site};
-use crate::instance::portrait;
 use crate::operator::context::{Context, judge_all};
 use crate::operator::course::{self, wait_for};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
@@ -22,7 +21,6 @@ use crate::policy::site::activation::Token;
 use crate::policy::site::adoption::{Known, Refusal, Step, judge};
 use crate::policy::site::facts::{NEAR, Other, is_near};
 use crate::policy::site::report::feeds_other_site;
-use crate::survey::overview::ask;
 use crate::types::{Ballot, NodeName, Record, Role, SystemId, size};
 
 /// Stop taking writes at this site, and print the token for the other
@@ -67,7 +65,6 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let mut sites = Sites::look(options)?;
     let planned = plan(&sites, arguments)?;
     let question = question(&sites, &planned);
-    warn_of_slots(&sites);
     if arguments.dry_run {
         sites.context.out.say("This site can be released. Nothing was changed.");
         sites.context.json("site", json!({"token": null, "dry_run": true}));
@@ -89,18 +86,6 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let token = finish(&sites, &planned)?;
     sites.context.json("site", json!({"token": token.map(|token| token.to_string()), "dry_run": false}));
     Ok(Exit::Done)
-}
-
-fn warn_of_slots(sites: &Sites) {
-    let (overview, statement) = (&sites.overview, [portrait::LOGICAL_SLOTS.to_owned()]);
-    let asked = ask(overview, &Vec::from_iter(overview.serving()), &statement, sites.context.options.deadline(2)).pop();
-    let Some((_, Ok(answer))) = asked else { return };
-    let slots = answer.all("logical_slot").join(", ");
-    if !slots.is_empty() {
-        let text =
-            format!("these logical slots do not move to the other site: {slots}; their consumers must start over");
-        sites.context.out.labelled(Tone::Warning, "warn  ", &text);
-    }
 }
 
 fn question(sites: &Sites, plan: &Plan) -> Option<String> {
@@ -135,8 +120,13 @@ fn plan(sites: &Sites, arguments: &Arguments) -> Result<Plan, Error> {
             Err(refused_unchanged("the other site is not seen to take writes, so this site's commits may be needed"))
         }
         (Some(_), _) if sites.ticket.is_granted => Ok(Plan::GiveWay),
-        (None, Some(primary)) if arguments.force => Ok(Plan::HandOver(primary.name.clone())),
-        (None, Some(primary)) => check_stream(sites, primary).map(|()| Plan::HandOver(primary.name.clone())),
+        (None, Some(primary)) => {
+            if !arguments.force {
+                check_stream(sites, primary)?;
+            }
+            sites.context.permit_successor(&NodeName::other_site(), sites.other.as_ref().ok())?;
+            Ok(Plan::HandOver(primary.name.clone()))
+        }
         (None, None) if sites.ticket.is_granted => Ok(Plan::Revoke),
         _ => match known.own().filter(|_| writer.is_none()) {
             None => Err(refused_unchanged("this is the standby site; release the site that takes writes")),
@@ -154,7 +144,7 @@ fn plan(sites: &Sites, arguments: &Arguments) -> Result<Plan, Error> {
 /// Spares the clients an outage that would not end soon.
 fn check_stream(sites: &Sites, primary: &Member) -> Result<(), Error> {
     // The demotion restarts the server, and the other site gets the last WAL from it.
-    let facts = sites.context.facts_for_move(sites.context.options.deadline(6))?;
+    let facts = sites.context.facts_for_restart(sites.context.options.deadline(6))?;
     gate::permit(&judge_all(&facts), &facts.overview, Operation::Restart(&primary.name)).map_err(refused_unchanged)?;
     let silent = |why| {
         refused_unchanged(format!("the other site does not answer, so it could not take over: {why}; or add --force"))

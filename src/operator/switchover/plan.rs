@@ -12,13 +12,11 @@ use crate::operator::ignoring;
 use crate::operator::output::Tone;
 use crate::operator::patience;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
-use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
 use crate::policy::findings::gate;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Planned, in_words};
 use crate::policy::overview::switchover::{check_target, choose_target, movable_primary, surprise};
 use crate::survey::overview::ask;
-use crate::survey::unlogged;
 use crate::sys::now;
 use crate::types::{Moment, NodeName, Role, Score, size};
 
@@ -111,8 +109,7 @@ impl Plan {
             .chain(self.cautions.iter().cloned().map(Err))
             .chain(self.delays().map(Err))
             .chain(self.work_in_hand(context))
-            .chain(self.slots_left_behind(context).into_iter().map(Err))
-            .chain(unlogged_warnings(&unlogged::gather(&self.before, context.options.deadline(3))).into_iter().map(Err))
+            .chain(self.receivers_slots(context).map(Err))
             .collect();
         for check in &all {
             match check {
@@ -150,27 +147,17 @@ impl Plan {
         silent.map(|it| format!("{} does not answer, and may delay the promotion by election_timeout", it.name))
     }
 
-    fn slots_left_behind(&self, context: &Context) -> Vec<String> {
-        let (statements, primary) =
-            (portrait::SLOTS_LEFT_BEHIND.map(str::to_owned), Vec::from_iter(self.before.leader()));
-        let Some((_, Ok(answer))) = ask(&self.before, &primary, &statements, context.options.deadline(2)).pop() else {
-            return Vec::new();
-        };
-        let (logical, physical) = (answer.all("left_slot").join(", "), answer.all("receivers_slot").join(", "));
-        let (from, mut warnings) = (&self.from, Vec::new());
-        if !logical.is_empty() {
-            warnings.push(format!(
-                "these slots are in use, and stay behind on {from}: {logical}; their consumers must create them anew"
-            ));
-        }
-        if !physical.is_empty() {
-            warnings.push(format!(
-                "the physical slots {physical} stay behind on {from}, so a WAL receiver such as Barman's loses the WAL \
+    fn receivers_slots(&self, context: &Context) -> Option<String> {
+        let (statements, primary) = ([portrait::RECEIVERS_SLOTS.to_owned()], Vec::from_iter(self.before.leader()));
+        let (from, answer) = ask(&self.before, &primary, &statements, context.options.deadline(2)).pop()?;
+        let slots = answer.ok()?.all("receivers_slot").join(", ");
+        (!slots.is_empty()).then(|| {
+            format!(
+                "the physical slots {slots} stay behind on {from}, so a WAL receiver such as Barman's loses the WAL \
                  that the next primary removes before it reconnects; right after the switchover, run \
                  pg_create_physical_replication_slot(NAME, true) there for each, and drop them on {from}"
-            ));
-        }
-        warnings
+            )
+        })
     }
 
     fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {

@@ -5,11 +5,9 @@ use super::run::Run;
 use crate::operator::error::Error;
 use crate::operator::output::Tone;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
-use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::upgrade::checks::{expected_outage, pause_needed};
 use crate::policy::upgrade::plan::{Method, Plan};
-use crate::survey::unlogged;
 use crate::types::{SyncMode, joined, span};
 
 pub(super) fn show_plan(run: &Run<'_>, plan: &Plan) {
@@ -34,8 +32,6 @@ pub(super) fn show_consequences(run: &Run<'_>, plan: &Plan, checked: &Checked) -
         say("each node here keeps its old data aside, and is cloned from the other site");
         return Ok(Pausing::No);
     };
-    let unlogged = unlogged::gather(&context.overview(context.options.deadline(5))?, context.options.deadline(10));
-    unlogged_warnings(&unlogged).iter().for_each(|warning| run.warn(warning));
     let outage = span(expected_outage(rehearsal));
     say(&format!("the database is down for about {outage}; in the rehearsal pg_upgrade took {}", span(rehearsal)));
     if let Some(linker) = &plan.linker {

@@ -193,15 +193,6 @@ pub(crate) struct Poolers {
     pub(crate) answers: Result<Vec<Result<Pooler, String>>, String>,
 }
 
-/// What the databases have said about their unlogged tables.
-#[derive(Debug, Default)]
-pub(crate) struct Unlogged {
-    /// Each database that has some, with their number and the first name.
-    pub(crate) tables: Vec<(String, u64, String)>,
-    /// Why there may be more.
-    pub(crate) unknown: Option<String>,
-}
-
 /// The value of a name; empty if it has none.
 pub(crate) fn get<'a>(pairs: &'a Pairs, name: &str) -> &'a str {
     pairs.get(name).map_or("", String::as_str)

@@ -24,7 +24,6 @@ pub(crate) mod site;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod unequal_settings;
-pub(crate) mod unlogged;
 pub(crate) mod zones;
 
 // The paths of earlier releases.

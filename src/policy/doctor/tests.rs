@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::facts::{Address, Configuration, Corosync, Device, Leftovers, Local, Run, Systemd, Unlogged};
+use super::facts::{Address, Configuration, Corosync, Device, Leftovers, Local, Run, Systemd};
 use crate::policy::address::{Kind, Limit, Part};
 use crate::policy::findings::facts::{Admission, Facts};
+use crate::policy::findings::planned_move;
 use crate::policy::findings::row::{Applies, Check};
 use crate::policy::findings::sheet::Grade;
 use crate::policy::findings::table::TABLE;
@@ -80,6 +81,7 @@ pub(crate) fn healthy() -> Facts {
         admission: Ok(Admission { used: 1, allowed: 97, ..Admission::default() }),
         servers: answers(&settings),
         streaming,
+        planned_move: Some(planned_move::tests::harmless()),
         rewinding: answers("denied="),
         local: Ok(healthy_instance()),
         former_manager: Ok(Leftovers::default()),
@@ -186,10 +188,7 @@ const FAULTS: &[Case] = &[
     ("srv1 listens on loopback", |it| server(&mut it.overview, 0).listens_on = Some("localhost".to_owned())),
     ("binds nonlocal addresses", |it| it.binds_nonlocal = true),
     ("the address is closed", |it| it.closed = it.addresses.clone()),
-    ("unlogged tables", |it| {
-        let tables = vec![("shop".to_owned(), 1, "public.cache".to_owned())];
-        it.unlogged = Unlogged { tables, unknown: Some("refused".to_owned()) };
-    }),
+    ("unlogged tables", |it| it.planned_move = Some(planned_move::tests::with_unlogged())),
     ("logind removes shared memory", |it| it.removes_ipc = Ok(true)),
     ("no dbname", |it| local(it).lacks_database = true),
     ("no primary", |it| it.overview.status.members.clear()),
@@ -314,7 +313,7 @@ fn what_was_not_seen_is_never_ok() {
     apply(&mut facts, "cluster down; parameter sync=on");
     let why = || "unknown".to_owned();
     (facts.local, facts.corosync, facts.systemd) = (Err(why()), Err(why()), Err(why()));
-    facts.backup_tool = Err(why());
+    (facts.backup_tool, facts.planned_move) = (Err(why()), None);
     (facts.former_manager, facts.restore_status) = (Err(why()), Err(why()));
     for answers in [&mut facts.servers, &mut facts.streaming, &mut facts.rewinding] {
         answers[0].1 = Err(Silence::NotAsked(why()));

@@ -9,7 +9,7 @@ use crate::parameters::Parameters;
 use crate::policy::address::Part;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{
-    Answers, BackupTool, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged,
+    Answers, BackupTool, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd,
 };
 use crate::policy::doctor::facts::{Leftovers, get, silent};
 use crate::policy::lag::ReplayLags;
@@ -28,7 +28,7 @@ use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
 use crate::policy::upgrade::rollback::WayBack;
-use crate::policy::warnings::Forewarnings;
+use crate::policy::warnings::{Collations, Forewarnings};
 use crate::types::{Follow, HbaReport, NodeName, NodeOrder};
 
 /// Everything that was gathered, the cheapest first.
@@ -93,6 +93,8 @@ pub(crate) struct Facts {
     pub(crate) servers: Answers,
     /// The result of connecting as this node's standby would.
     pub(crate) streaming: Answers,
+    /// `None` without a primary.
+    pub(crate) planned_move: Option<PlannedMove>,
 
     // For `doctor`.
     /// The timeout that the meta-data advises for each action.
@@ -106,7 +108,6 @@ pub(crate) struct Facts {
     pub(crate) backup_tool: Known<BackupTool>,
     /// Pacemaker's feature set on each node that publishes it, as versions from 2.1.5 on do.
     pub(crate) feature_sets: Vec<(String, Vec<u32>)>,
-    pub(crate) unlogged: Unlogged,
     pub(crate) corosync: Known<Corosync>,
     pub(crate) systemd: Known<Systemd>,
     /// Whether logind removes the system user's shared memory when its last session ends.
@@ -117,6 +118,25 @@ pub(crate) struct Facts {
     pub(crate) has_softdog: bool,
     /// `None` without the parameter `pgbouncer`.
     pub(crate) poolers: Option<Poolers>,
+}
+
+/// What a planned move of the primary would destroy, as the servers have told just now.
+#[derive(Clone, Debug)]
+pub(crate) struct PlannedMove {
+    pub(crate) primary: NodeName,
+    pub(crate) unlogged: Known<Vec<Unlogged>>,
+    /// The primary's valid logical slots.
+    pub(crate) logical_slots: Known<Vec<String>>,
+    /// Of the primary, and of each node or site that might succeed it.
+    pub(crate) collations: Known<BTreeMap<NodeName, Collations>>,
+}
+
+/// A database with an unlogged sequence, or an unlogged table that may have rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Unlogged {
+    pub(crate) database: String,
+    /// Their names, if this node could look them up.
+    pub(crate) relations: Vec<String>,
 }
 
 /// What a new client meets on the primary.
@@ -192,6 +212,7 @@ impl Facts {
             cure_for_entry: None,
             servers: Answers::new(),
             streaming: Answers::new(),
+            planned_move: None,
             advised: Vec::new(),
             rewinding: Answers::new(),
             local: Err(unknown()),
@@ -199,7 +220,6 @@ impl Facts {
             restore_status: Err(unknown()),
             backup_tool: Err(unknown()),
             feature_sets: Vec::new(),
-            unlogged: Unlogged::default(),
             corosync: Err(unknown()),
             systemd: Err(unknown()),
             removes_ipc: Err(unknown()),

@@ -1,8 +1,10 @@
 //! May a command go ahead?
 //!
 //! An operation is a list of [`Step`]s, each on one node. It is refused if a finding is about that node, and its row
-//! forbids that step. The election guards the data whatever is decided here: these rules spare the clients an outage
-//! that leads nowhere. A finding that a command lacks the facts for forbids nothing, and nor does one that is ignored.
+//! forbids that step. The election guards the commits whatever is decided here. These rules guard what is not in the WAL
+//! ([`super::planned_move`]), and spare the clients an outage that leads nowhere.
+//!
+//! A finding that a command lacks the facts for forbids nothing, and nor does one that is ignored.
 
 use std::fmt;
 
@@ -10,7 +12,7 @@ use super::row::Step;
 use super::sheet::{Grade, Scope};
 use super::views::{Findings, Found};
 use crate::policy::overview::facts::Overview;
-use crate::types::NodeName;
+use crate::types::{NodeName, Role};
 
 /// What a command is about to do.
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +21,9 @@ pub(crate) enum Operation<'a> {
     HandOver,
     /// The second half, or that of a swap of the sites, on this standby.
     TakeOver(&'a NodeName),
+    /// Any planned step that ends the running primary, and promotes this node or the other site. It is part of the two
+    /// above.
+    Succeed(&'a NodeName),
     /// Granting or revoking a site's ticket.
     Ticket,
     /// The promotion of this standby, once the other site is released.
@@ -59,7 +64,8 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
             let primary = overview.leader().map(|primary| &primary.name);
             on_running(Step::Vote).chain([(Step::Demote, primary)]).collect()
         }
-        Operation::TakeOver(node) => vec![(Step::TakeOver, Some(node))],
+        Operation::TakeOver(node) => vec![(Step::TakeOver, Some(node)), (Step::Succeed, Some(node))],
+        Operation::Succeed(node) => vec![(Step::Succeed, Some(node))],
         Operation::Ticket => on_all(Step::Vote).collect(),
         Operation::Activate(node) => vec![(Step::Promote, Some(node))],
         Operation::Restart(node) => vec![(Step::Restart, Some(node))],
@@ -113,6 +119,17 @@ pub(crate) fn permit(findings: &Findings, overview: &Overview, operation: Operat
         }
     }
     Ok(())
+}
+
+/// What a switchover would destroy, if it would destroy something whichever standby took over.
+pub(crate) fn loss_by_any_move(findings: &Findings, overview: &Overview) -> Option<Forbidden> {
+    let mut first = None;
+    for standby in
+        overview.status.members.iter().filter(|it| it.role == Some(Role::Standby) && it.unpromotable_by.is_none())
+    {
+        first = first.or(Some(permit(findings, overview, Operation::Succeed(&standby.name)).err()?));
+    }
+    first
 }
 
 /// The warnings and errors about a node, for whoever is about to make it the primary.

@@ -22,6 +22,7 @@ pub(crate) mod gate;
 mod instances;
 mod leftovers;
 mod maintenance;
+pub(crate) mod planned_move;
 mod quorum;
 pub(crate) mod row;
 pub(crate) mod sheet;

@@ -17,7 +17,8 @@ pub(crate) struct Row {
     pub(crate) check: Option<Check>,
     /// What its findings forbid on the nodes that they are about.
     pub(crate) forbids: &'static [Step],
-    /// Whether `--ignore` lets a command take those steps all the same. That may cost an outage, but never data.
+    /// Whether `--ignore` lets a command take those steps all the same. That costs an outage, or the loss that the
+    /// finding names, but never a commit in a logged table.
     pub(crate) may_be_ignored: bool,
     /// Whether its findings keep a standby from following until somebody acts, so that no command waits for that.
     pub(crate) lasts: bool,
@@ -42,6 +43,8 @@ pub struct Check {
 pub(crate) enum Step {
     /// Its standby takes over from a running primary, which may be the other site's.
     TakeOver,
+    /// It becomes the primary in a planned step, in place of one that has run until then.
+    Succeed,
     /// Its standby is promoted while there is no primary.
     Promote,
     /// Its primary hands over, and starts again as a standby.

@@ -133,25 +133,6 @@ pub(super) fn waits_for_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-/// A subscriber whose slot is lost has to start over. A server that has not told its replay position has run no SQL.
-pub(super) fn lacks_failover_slot(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    only_if(facts.parameters.failover_slots() == Ok(true))?;
-    let overview = &facts.overview;
-    let Some(primary) = overview.leader().and_then(|primary| overview.server(&primary.name)) else { return Ok(()) };
-    for Member { name, .. } in &overview.status.members {
-        // Its silence may be ignored, and this may not.
-        if let (Some(Err(_)), Some(slot)) = (overview.answer(name), primary.failover_slots.first()) {
-            sheet.normal(format!("{name} does not tell whether it has the failover slot {slot}")).about(name);
-        }
-        let Some(standby) = overview.server(name).filter(|server| server.replayed.is_some()) else { continue };
-        if let Some(slot) = primary.failover_slots.iter().find(|slot| !standby.failover_slots.contains(slot)) {
-            let cause = format!("{name} has no usable copy of the failover slot {slot} yet");
-            sheet.normal(cause).about(name).see(facts.own("doctor"));
-        }
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use crate::policy::findings::facts::Facts;

@@ -4,16 +4,17 @@
 use super::row::Applies::{WithPgBouncer, WithTwoSites};
 use super::row::Precedence::{FirstOfNode, HidesAdvice, HidesAll, Urgent};
 use super::row::Step::{
-    Change, Clone, Demote, GiveUp, Leave, Promote, Reconfigure, Restart, Restore, Return, StandIn, Stay, Stop,
+    Change, Clone, Demote, GiveUp, Leave, Promote, Reconfigure, Restart, Restore, Return, StandIn, Stay, Stop, Succeed,
     TakeOver, Vote,
 };
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
 use super::{
-    access, archive, changes, cluster, instances, leftovers, maintenance, quorum, sites, successors, upgrade, warnings,
+    access, archive, changes, cluster, instances, leftovers, maintenance, planned_move, quorum, sites, successors,
+    upgrade, warnings,
 };
 use crate::policy::doctor::{
     clients, corosync, fencing, former_manager, hba, node, operations, pacemaker, pgbouncer, postgresql, replication,
-    site, unequal_settings, unlogged, zones,
+    site, unequal_settings, zones,
 };
 
 const CONSTRAINTS: Check = check("constraints", "no constraint left by a move or ban");
@@ -43,6 +44,7 @@ const ANY_STEP: &[Step] = &[
     GiveUp,
 ];
 const ANY_PROMOTION: &[Step] = &[TakeOver, Promote];
+const ANY_MOVE: &[Step] = &[Demote, Succeed];
 /// The server is stopped, and is meant to start again.
 const ANY_STOP: &[Step] = &[Restart, Demote, Leave];
 
@@ -181,7 +183,6 @@ pub(crate) static TABLE: &[Row] = &[
     obstacle("could-not-reconnect", successors::outdated_password).forbids(&[Demote]).unless_ignored(),
     obstacle("waits-for-itself", successors::waits_for_itself).forbids(&[TakeOver]).unless_ignored(),
     obstacle("waits-for-zone", successors::waits_for_zone).forbids(&[TakeOver]).unless_ignored(),
-    obstacle("lacks-failover-slot", successors::lacks_failover_slot).forbids(&[TakeOver]),
     issue("record", cluster::records, "readable entries of pgbaton in the CIB").forbids(&[Vote, Stop]),
     // Changes that have not taken effect.
     issue("parameters", changes::parameters, "well-formed parameters"),
@@ -217,6 +218,7 @@ pub(crate) static TABLE: &[Row] = &[
         .forbids(&[Restart, Demote])
         .unless_ignored(),
     issue("collation-versions", warnings::collations, "the same version of each locale on all nodes"),
+    issue("collation-changed", warnings::changed_collations, "the collation version that each database has recorded"),
     // The setup of PostgreSQL.
     setup("versions", postgresql::versions, "one version of PostgreSQL"),
     setup("listen-addresses", postgresql::listen_addresses, "servers that clients could reach after a promotion")
@@ -233,7 +235,14 @@ pub(crate) static TABLE: &[Row] = &[
         .forbids(&[TakeOver])
         .unless_ignored(),
     setup("archiver", postgresql::archiver, "a working archiver on all nodes, or on none"),
-    setup("unlogged", unlogged::tables, "no unlogged table in any database"),
+    // What a planned move would destroy.
+    setup("unlogged", planned_move::unlogged, "no unlogged data, unless it is a cache")
+        .forbids(ANY_MOVE)
+        .unless_ignored(),
+    obstacle("lacks-failover-slot", planned_move::logical_slots).forbids(&[Succeed]).unless_ignored(),
+    obstacle("collation-versions", planned_move::collations).forbids(&[Succeed]).unless_ignored(),
+    obstacle("loss-unknown", planned_move::unknown).forbids(ANY_MOVE).unless_ignored(),
+    // The setup of replication.
     setup("slot-sync", replication::slot_sync, "logical slots that survive a failover"),
     setup("receiver-slots", replication::receivers_slots, "no WAL receiver that depends on a slot of one node"),
     setup_under(HBA, hba::alike),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::cures::{about_archiver, identifier, psql};
 use super::facts::Facts;
+use super::planned_move::READ_PATCHING;
 use super::sheet::{Checked, Finding, Grade, Sheet};
 use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::setup::configuration::joining_slot;
@@ -12,8 +13,6 @@ use crate::policy::warnings::{
     Holder, Lack, NotLoadedCause, OldXmin, Purpose, Report, Shortage, SlotUse, Unnamed, Warning, is_much,
 };
 use crate::types::{Moment, NodeName, SlotName, for_shell, listed, quoted, size, span};
-
-const READ_MONITORING: &str = "man pgbaton-monitoring";
 
 /// The reports of the running instances. That of a stopped one stays until its node leaves the cluster.
 fn reports(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Report)> {
@@ -271,7 +270,23 @@ pub(super) fn collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
              sorts differently; install the same C library and ICU on all nodes",
             each.join(" and ")
         );
-        sheet.warn(cause).see(READ_MONITORING);
+        sheet.warn(cause).see(READ_PATCHING);
+    }
+    Ok(())
+}
+
+/// This outlasts a round of OS upgrades, after which the nodes agree again.
+pub(super) fn changed_collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::CollationChanged(database) = warning else { continue };
+        let cause = format!(
+            "database {database} has recorded another collation version than {node} has, so its indexes on text may \
+             give wrong results; in it, run REINDEX DATABASE {name} and then ALTER DATABASE {name} REFRESH COLLATION \
+             VERSION",
+            name = identifier(database)
+        );
+        sheet.warn(cause).see(READ_PATCHING);
     }
     Ok(())
 }

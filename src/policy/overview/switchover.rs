@@ -231,16 +231,6 @@ mod tests {
     }
 
     #[test]
-    fn a_standby_without_a_failover_slot_is_refused_where_those_are_to_survive() {
-        for (wish, copy, is_refused) in [("on", "other", true), ("on", "shop", false), ("off", "other", false)] {
-            let mut overview = changed(&[|it| server(it, 0).failover_slots = vec!["shop".to_owned()]]);
-            server(&mut overview, 1).failover_slots = vec![copy.to_owned()];
-            overview.definition.values.insert("failover_slots".to_owned(), wish.to_owned());
-            assert_eq!(objection(&overview, &overview.status.members[1]).is_some(), is_refused, "{wish} {copy}");
-        }
-    }
-
-    #[test]
     fn strict_passes_over_a_node_without_a_zone() {
         let zones = Zones::new("zone", [(node("srv1"), "x".to_owned()), (node("srv3"), "y".to_owned())]);
         for (sync, expected) in [("on", "srv2"), ("strict", "srv3")] {

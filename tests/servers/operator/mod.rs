@@ -5,6 +5,7 @@ mod convert;
 mod history;
 mod monitoring;
 mod packaging;
+mod planned_move;
 mod privileges;
 mod reinit;
 mod saved_cib;

@@ -13,7 +13,7 @@ use crate::support::trace::executed_by;
 use crate::support::volume::SmallVolume;
 use crate::support::{report_skipped, wait_until};
 
-const IDS: [&str; 9] = [
+const IDS: [&str; 10] = [
     "low-space",
     "archive-behind",
     "slot-retains",
@@ -23,15 +23,16 @@ const IDS: [&str; 9] = [
     "certificate-not-loaded",
     "password-expires",
     "collation-versions",
+    "collation-changed",
 ];
 
 /// `status` takes the node with this host's name for its own.
-fn node() -> Node {
+pub(super) fn node() -> Node {
     let cluster = Cluster::new();
     cluster.node(run(&mut Command::new("hostname")).trim())
 }
 
-fn start(node: &Node, settings: &str) {
+pub(super) fn start(node: &Node, settings: &str) {
     node.configure(settings);
     node.run_as_primary();
     monitor(node);
@@ -56,7 +57,7 @@ fn sample(node: &Node) {
 
 /// A command of the administrator. The CIB is a file for Pacemaker's real tools, and has a standby `srv2` that does not
 /// answer. The attributes are those of the scripted cluster.
-fn pgbaton(node: &Node) -> Command {
+pub(super) fn pgbaton(node: &Node) -> Command {
     let (cib, tools) = (node.data.with_file_name("cib.xml"), node.data.with_file_name("attributes-only"));
     let Node { name, data, sockets, cluster, .. } = node;
     let (id, bindir) = (&cluster.resource, bindir());
@@ -352,6 +353,13 @@ fn another_version_of_a_locale_is_told() {
     assert_no_warning(&node);
     node.cluster.attributes.set(&name, "srv2", &own.replace(&version, "1.0"));
     assert!(await_issue(&node, "collation-versions", &version).message.contains("1.0 on srv2"));
+
+    // The primary has a new library too, but the indexes are those of the old one.
+    node.cluster.attributes.set(&name, "srv2", &own);
+    node.sql("update pg_database set datcollversion = '1.0' where datname = 'german'");
+    await_issue(&node, "collation-changed", "ALTER DATABASE \"german\" REFRESH COLLATION VERSION");
+    node.sql("alter database german refresh collation version");
+    await_cure(&node);
 }
 
 #[test]

@@ -4,21 +4,36 @@ use std::time::Duration;
 
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
+use crate::harness::sites::demand;
 use crate::scenario::Verdict;
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(90);
 
+/// All commands are typed on a standby, whose replication role is not let into that database.
 pub(crate) fn unlogged_tables(lab: &Lab) -> Verdict {
     let [primary, here, _] = lab.cast()?;
-    lab.sql(&primary, "create unlogged table public.cache (n serial primary key, words text)")?;
+    let rows = || lab.sql(&lab.primary()?, "select count(*) from public.cache");
+    lab.sql(&primary, "create unlogged table public.cache (n int primary key, words text)")?;
+    lab.expect(&here, "pgbaton switchover --dry-run", &[0])?;
+    lab.sql(&primary, "insert into public.cache select generate_series(1, 100)")?;
     lab.sql(&primary, "create database \"shop's a=b\" template postgres")?;
-    lab.sql(&primary, "drop table public.cache")?;
     lab.wait_until_all_caught_up()?;
-    let told =
-        ["doctor", "switchover --dry-run"].map(|command| lab.expect(&here, &format!("pgbaton {command}"), &[0, 1]));
+    let named = "public.cache in database shop's a=b";
+    assert_says(&lab.expect(&here, "pgbaton doctor", &[0, 1])?, &[named])?;
+    for command in ["switchover", "switchover --at 1h", &format!("node drain {primary}")] {
+        assert_says(&lab.expect(&here, &format!("pgbaton {command} --yes"), &[107])?, &[named, "[unlogged"])?;
+    }
     lab.sql(&primary, "drop database \"shop's a=b\"")?;
-    told.into_iter().try_for_each(|told| assert_says(&told?, &["emptied", ": public.cache in database shop's a=b"]))
+    assert_says(&lab.expect(&here, "pgbaton restart --yes", &[0])?, &[&format!("restart {primary} in place")])?;
+    demand(rows()? == "100", "the restart has emptied the table")?;
+    lab.wait_until_all_is_well(&primary)?;
+    lab.expect(&here, "pgbaton status", &[0])?;
+
+    lab.change_sync(&[("unlogged", "discard")])?;
+    lab.expect(&here, &format!("pgbaton switchover --to {here} --yes"), &[0])?;
+    demand(rows()? == "0", "a standby has had the rows")?;
+    lab.sql(&here, "drop table public.cache").map(drop)
 }
 
 /// Another node's `status` has the server's own words, and then those of `pg_basebackup`.
