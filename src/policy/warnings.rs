@@ -294,6 +294,13 @@ impl Report {
     }
 }
 
+/// The nodes that have another version of one of these locales.
+pub(crate) fn with_other_collations(own: &Collations, reports: &BTreeMap<NodeName, Report>) -> Vec<NodeName> {
+    let differs =
+        |report: &Report| own.iter().any(|(locale, ours)| report.collations.get(locale).is_some_and(|it| it != ours));
+    reports.iter().filter(|(_, report)| differs(report)).map(|(node, _)| node.clone()).collect()
+}
+
 /// What `status` knows of all nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Forewarnings {

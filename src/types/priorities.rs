@@ -40,6 +40,15 @@ impl Priorities {
         }
         self
     }
+
+    /// The priorities under which these nodes come before all others.
+    pub(crate) fn preferring<'a>(mut self, nodes: impl Iterator<Item = &'a NodeName>) -> Self {
+        let highest = self.0.values().copied().max().unwrap_or(1);
+        for node in nodes {
+            self.0.insert(node.clone(), self.of(node).saturating_add(highest));
+        }
+        self
+    }
 }
 
 #[cfg(test)]
@@ -51,6 +60,13 @@ mod tests {
         let priorities = Priorities::parse("a=3, b:20;").unwrap();
         assert_eq!(["a", "b", "c"].map(|node| priorities.of(&node.parse().unwrap())), [3, 20, 1]);
         assert!(["a", "a=0", "a=-1", "=2", "a=high"].iter().all(|text| Priorities::parse(text).is_none()));
+    }
+
+    #[test]
+    fn preferred_nodes_come_first_and_keep_their_order() {
+        let [srv1, srv2, srv3]: [NodeName; 3] = ["srv1", "srv2", "srv3"].map(|name| name.parse().unwrap());
+        let priorities = Priorities::parse("srv1=9 srv2=2").unwrap().preferring([&srv2, &srv3].into_iter());
+        assert!(priorities.of(&srv2) > priorities.of(&srv3) && priorities.of(&srv3) > priorities.of(&srv1));
     }
 
     #[test]

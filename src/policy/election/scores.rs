@@ -8,7 +8,7 @@
 //! |---|---|
 //! | the primary itself | above all |
 //! | is disqualified ([`super::disqualification`]) | minus infinity |
-//! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay; among nearly equal ones by `failover_priority` |
+//! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay; among nearly equal ones first those with the primary's collation versions, then by failover slots and `failover_priority` |
 //! | not ranked yet, and not connected or with more than `REPLAY_TOLERANCE` to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
 //! | state `backup`, streaming without a position, or beyond `maxlag` | minus infinity |
 //! | connected, and the agent's role may not see more | kept, but ranked behind the others |

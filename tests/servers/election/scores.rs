@@ -9,11 +9,11 @@ use std::sync::Arc;
 use nix::sys::signal::Signal;
 
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, as_owner, change_notes, own};
+use crate::support::node::{Node, as_owner, change_notes, major_version, own};
 use crate::support::processes::{await_titled, signal};
 use crate::support::rejoin::{Diverged, diverged_by};
 use crate::support::trace::executed_by;
-use crate::support::wait_until;
+use crate::support::{report_skipped, wait_until};
 
 fn replicating() -> (Arc<Cluster>, Node, Vec<Node>) {
     let cluster = Cluster::new();
@@ -37,6 +37,29 @@ fn standbys_are_ranked_below_the_primary_and_nothing_is_written_twice() {
         assert_eq!(calls.len(), 1, "{calls:?}");
         assert!(calls[0].contains("[-Q]"), "{calls:?}");
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_standby_with_another_collation_version_is_ranked_last() {
+    if major_version() < 15 {
+        return report_skipped("a database's locale cannot be ICU's");
+    }
+    let (cluster, primary, _standbys) = replicating();
+    primary.sql("create database german template template0 locale_provider icu icu_locale 'de'");
+    let version = primary.sql("select datcollversion from pg_database where datname = 'german'");
+    let name = format!("pgbaton_warnings-{}", cluster.resource);
+    let ranks_as = |scores: &str| {
+        primary.call("monitor").run().expect_code(8);
+        change_notes(&primary, |notes| {
+            (notes["warnings"]["due_ms"], notes["warnings"]["comparison_due_ms"]) = (0.into(), 0.into());
+        });
+        cluster.attributes.scores() == scores
+    };
+    let reported = || cluster.attributes.all(&name).remove("srv1").filter(|report| report.contains(&version));
+    wait_until("the primary's report", || ranks_as("srv1=1001 srv2=1000 srv3=990") && reported().is_some());
+    cluster.attributes.set(&name, "srv2", &reported().unwrap().replace(&version, "999.0"));
+    wait_until("the new order", || ranks_as("srv1=1001 srv2=990 srv3=1000"));
 }
 
 fn notes(cluster: &Cluster, node: &Node) -> PathBuf {

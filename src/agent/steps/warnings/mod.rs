@@ -1,4 +1,4 @@
-//! Samples what may lead to an outage, and publishes it for `status`. Nothing here fails a monitor or changes a score.
+//! Samples what may lead to an outage, and publishes it for `status`. Nothing here fails a monitor.
 
 pub(crate) mod notes;
 
@@ -8,7 +8,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::Timer;
 use crate::cluster::reports::warnings;
 use crate::instance::Session;
-use crate::policy::warnings::{Report, judge};
+use crate::policy::warnings::{Report, judge, with_other_collations};
 use crate::survey::forewarning;
 use crate::sys::{Deadline, now};
 
@@ -56,6 +56,22 @@ pub(crate) fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
     }
     notes.due = Timer::after(if is_due_soon { SOON } else { every });
     cx.notes.change(|all| all.warnings = notes);
+}
+
+/// Notes the nodes that may sort text differently, for the scores. With the locale `C` this costs nothing.
+pub(crate) fn compare_collations(cx: &Context, every: Duration) {
+    let notes = cx.notes.load().warnings;
+    let own = warnings::parse(&notes.text).unwrap_or_default().collations;
+    if !notes.comparison_due.is_due() || (own.is_empty() && notes.other_collations.is_empty()) {
+        return;
+    }
+    let unlike = warnings::read(cx.cluster(), time(cx)).map(|reports| with_other_collations(&own, &reports));
+    cx.notes.change(|notes| {
+        notes.warnings.comparison_due = Timer::after(every);
+        if let Ok(unlike) = &unlike {
+            notes.warnings.other_collations = unlike.iter().map(ToString::to_string).collect();
+        }
+    });
 }
 
 fn time(cx: &Context) -> Deadline {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::agent::notes::{Event, Timer};
 use crate::policy::loaded_certificate::CertificateMemory;
+use crate::types::NodeName;
 
 /// The last sample of what may lead to an outage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,9 +21,18 @@ pub(crate) struct WarningNotes {
     #[serde(rename = "published_ms")]
     pub(super) published: Option<Timer>,
     pub(super) certificates: CertificateMemory,
+    /// The nodes that have reported other collation versions than this primary.
+    pub(super) other_collations: Vec<String>,
+    /// When their reports are read again.
+    #[serde(rename = "comparison_due_ms")]
+    pub(super) comparison_due: Timer,
 }
 
 impl WarningNotes {
+    pub(crate) fn other_collations(&self) -> Vec<NodeName> {
+        self.other_collations.iter().filter_map(|name| name.parse().ok()).collect()
+    }
+
     /// For a reading that has changed since the last sample.
     pub(crate) fn make_sample_due(&mut self) {
         self.due = Timer::DUE;
