@@ -191,9 +191,9 @@ parameters! {
         expected: "a number of directories, at least 1",
         default: Value("3"),
         reloadable: true,
-        short: "Number of kept-aside directories to retain",
-        long: "The number of directories to retain of those that rewinds and clones have kept aside. See \
-            pgbaton-rejoin(7).",
+        short: "Number of kept-aside directories without acknowledged commits to retain",
+        long: "How many of the directories that rewinds and clones have kept aside the agent retains. One that may hold \
+            acknowledged commits does not count, and stays until you remove it. See pgbaton-rejoin(7).",
         content: Content::Integer,
     }
 

@@ -40,6 +40,11 @@ pub(super) fn gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
                  {node} does not have; no restore would get past them; {node} fetches them from any node that has \
                  them; if none has, take a new base backup on the primary"
             ),
+            Warning::ArchivedUnverified(name) if name.ends_with(".history") => format!(
+                "{node} cannot tell whether the archive has {name}, and sends no placeholder that could overwrite it; \
+                 a restore to the latest timeline may stop there; set or mend restore_command on {node}, or take a \
+                 new base backup on the primary"
+            ),
             Warning::ArchivedUnverified(name) => format!(
                 "a former primary may have archived only a part of {name}, and then no restore would get past it; \
                  take a new base backup on the primary, or set restore_command on {node}, so that it can compare"
@@ -49,9 +54,10 @@ pub(super) fn gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
                  restore would get past it; move that part out of the archive, and {node} sends its file within a minute"
             ),
             Warning::ArchiveRefuses(name) => format!(
-                "the archive refuses {name} from {node}, and restore_command does not deliver it; no restore would get \
-                 past it; if the archive has a file of that name, move it out, and {node} sends its own within a \
-                 minute; if restore_command fails for other files too, mend it"
+                "the archive refuses or drops {name} from {node}, and restore_command does not deliver it; no restore \
+                 would get past it; if the archive has a file of that name, move it out, and {node} sends its own \
+                 within a minute; if restore_command fails for other files too, mend it; with Barman, leave out \
+                 --parallel for now"
             ),
             Warning::ArchiveNotFetched(NotFetched { node: source, why }) => format!(
                 "{node} cannot fetch the WAL that {source} keeps for the archive: {why}; no restore would get past it; \
