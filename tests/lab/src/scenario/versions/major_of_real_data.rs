@@ -91,7 +91,7 @@ pub(crate) fn of_debians_packages(lab: &Lab) -> Verdict {
 
     for node in lab.standbys()?.iter().chain([&primary]) {
         lab.wait_until_all_is_well(node)?;
-        says(lab, node, &format!("pgbaton switchover --to {node} --yes"), 0, &[])?;
+        says(lab, node, &format!("pgbaton switchover --to {node} --ignore unlogged --yes"), 0, &[])?;
         lab.sql(node, WRITES)?;
         as_postgres(lab, node, "psql -Xq regression -c 'insert into tenk1 select * from tenk1 limit 10'")?;
     }
