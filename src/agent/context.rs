@@ -10,6 +10,7 @@ use crate::instance::process::progress;
 use crate::ocf::Request;
 use crate::policy::reason_kind::Reason;
 use crate::policy::site::facts::StandbySite;
+use crate::policy::sync::default::Verdict;
 use crate::survey::directory::Directory;
 use crate::survey::election::Count;
 use crate::survey::node::Node;
@@ -51,6 +52,8 @@ pub(super) struct Context {
     pub(crate) site: OnceLock<Site>,
     /// Its kind is published if the action fails with it.
     pub(crate) last_refusal: Mutex<Option<Reason>>,
+    /// What an unset `sync` means for this server, once this action has asked.
+    pub(crate) sync_default: Mutex<Option<Result<Verdict, Failure>>>,
 }
 
 /// One of two sites.
@@ -68,7 +71,14 @@ impl Context {
         let node = Node::new(&request.resource, &request.parameters, request.meta.node.clone(), deadline);
         node.remarks().iter().for_each(|remarks| remarks.pass_to(|remark| log::warn!("{remark}")));
         let notes = Notebook::new(&request.run_directory, &request.resource);
-        Self { node, notes, request, site: OnceLock::new(), last_refusal: Mutex::new(None) }
+        Self {
+            node,
+            notes,
+            request,
+            site: OnceLock::new(),
+            last_refusal: Mutex::new(None),
+            sync_default: Mutex::new(None),
+        }
     }
 
     pub(crate) fn instance(&self) -> &Instance {

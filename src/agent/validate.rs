@@ -2,6 +2,7 @@
 
 use super::context::{Context, Outcome, print};
 use super::steps::checks::{self, all_in_one};
+use super::steps::sync;
 use crate::cluster::members;
 use crate::instance::Session;
 use crate::instance::files::{data_directory, settings};
@@ -10,7 +11,6 @@ use crate::instance::server::connect;
 use crate::policy::settings::Settings;
 use crate::policy::slots::plan::{self, BOUNDED_FROM};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status};
-use crate::policy::sync::target::Wish;
 use crate::survey::node::ONE_LOOK;
 use crate::survey::requirements;
 use crate::types::{ExitCode, Follow};
@@ -48,13 +48,13 @@ pub(crate) fn run(cx: &Context) -> Outcome {
 
 /// A session with the running server, unless `sync` is off.
 fn session_for_sync(cx: &Context) -> Option<Session> {
-    (Wish::is_on(&cx.request.parameters) && processes::is_running(cx.instance())).then_some(())?;
+    (sync::mode::is_on(cx) && processes::is_running(cx.instance())).then_some(())?;
     connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok()
 }
 
 fn advice_on_interval(cx: &Context, name: &'static str, advice: fn(u64) -> Option<String>) -> Option<String> {
     let parameters = &cx.request.parameters;
-    (Wish::is_on(parameters) && parameters.follow() == Ok(Follow::Conninfo)).then_some(())?;
+    (sync::mode::is_on(cx) && parameters.follow() == Ok(Follow::Conninfo)).then_some(())?;
     advice(settings::read_one(cx.instance(), name, cx.deadline())?.parse().ok()?)
 }
 

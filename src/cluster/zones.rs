@@ -3,13 +3,14 @@
 use super::cib::Cib;
 use super::{ClusterError, bounded};
 use crate::parameters::Parameters;
-use crate::policy::sync::target::Wish;
 use crate::policy::sync::zones::Zones;
 use crate::sys::{Deadline, Program};
+use crate::types::SyncMode;
 
 /// The zones in this CIB, if these parameters use any.
 pub(crate) fn in_use(cib: &Cib, parameters: &Parameters) -> Option<Zones> {
-    (Wish::is_on(parameters) && !parameters.sync_zone.is_empty()).then(|| of(cib, &parameters.sync_zone))
+    (matches!(parameters.sync(), Ok(None | Some(SyncMode::On | SyncMode::Strict))) && !parameters.sync_zone.is_empty())
+        .then(|| of(cib, &parameters.sync_zone))
 }
 
 /// Asks the cluster, for no more of the CIB than its nodes.

@@ -60,7 +60,7 @@ fn parameter(entry: &Entry) -> String {
         Content::Integer => "integer",
     };
     let default = match entry.default {
-        Unset::Value(value) => for_xml(value),
+        Unset::Value(value) | Unset::Usually(value) => for_xml(value),
         Unset::Empty | Unset::SameAs(_) => String::new(),
     };
     format!(

@@ -26,7 +26,7 @@ pub(super) fn is_stopped(context: &Context, overview: &Overview) -> bool {
 
 /// Whether the new records must name the nodes that have the commits.
 pub(super) fn is_synchronous(context: &Context, overview: &Overview) -> bool {
-    target::Wish::is_on(&context.definition.parameters()) || overview.durable.claim != Recorded::Absent
+    target::Wish::is_demanded(&context.definition.parameters()) || overview.durable.claim != Recorded::Absent
 }
 
 /// The command that enables or disables the resource.

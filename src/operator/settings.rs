@@ -223,16 +223,21 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
         // The command that stored them may have been killed before the nodes answered.
         return Ok(show_nodes(context, wanted, &await_effects(context, wanted)?));
     }
-    if wanted.weaken_commits() && context.definition.parameters().sync() != Ok(SyncMode::Off) {
+    let has_sync = context.glance()?.sync() != Ok(SyncMode::Off);
+    // A weak value from before sync was switched on must not stand in the way of other settings.
+    if has_sync && wanted.weaken_commits() && !before.as_ref().is_ok_and(SharedSettings::weaken_commits) {
         return Err(Exit::Refused.because(
-            "with this synchronous_commit a failover could lose commits despite sync; use on or remote_apply",
+            "with this synchronous_commit a failover could lose commits despite sync; use on or remote_apply, or set \
+             the resource's parameter sync=off first",
         ));
     }
     check_here(context, wanted)?;
     change::check_parameter(context, "settings", &old, &new)?;
     change::print_difference(context, &before.clone().unwrap_or_default().assignments(), &wanted.assignments());
     change::warn_of_dependents(context);
-    warn_of_commits(context, &before.clone().unwrap_or_default(), wanted);
+    if has_sync {
+        warn_of_commits(context, &before.clone().unwrap_or_default(), wanted);
+    }
     if is_dry_run {
         context.out.say("Pacemaker would restart no server. Nothing was changed.");
         return Ok(show_nodes(context, wanted, &Vec::new()));
@@ -255,7 +260,7 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
 
 fn warn_of_commits(context: &Context, before: &SharedSettings, wanted: &SharedSettings) {
     let [was_shared, is_shared] = [before, wanted].map(|it| it.values().contains_key("synchronous_commit"));
-    if was_shared && !is_shared && context.definition.parameters().sync() != Ok(SyncMode::Off) {
+    if was_shared && !is_shared {
         let text = "each node's own synchronous_commit applies again; sync needs on or remote_apply";
         context.out.labelled(Tone::Warning, "warn  ", text);
     }

@@ -47,6 +47,8 @@ pub enum Unset {
     Empty,
     /// This value.
     Value(&'static str),
+    /// This value, unless the server is unfit for it. The accessor returns `None`, and leaves that to its caller.
+    Usually(&'static str),
     /// The value of the parameter with this name.
     SameAs(&'static str),
 }
@@ -63,7 +65,7 @@ pub enum Content {
 /// The configured value of a parameter, or else its default.
 pub(super) fn value<'a>(table: &[Entry], name: &str, get: &dyn Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
     get(name).or_else(|| match table.iter().find(|entry| entry.name == name)?.default {
-        Unset::Empty => None,
+        Unset::Empty | Unset::Usually(_) => None,
         Unset::Value(value) => Some(value),
         Unset::SameAs(other) => value(table, other, get),
     })

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::complaints;
 use super::endpoint::{Endpoint, endpoints, slot_name};
-use super::entry::Unset::{Empty, SameAs, Value};
+use super::entry::Unset::{Empty, SameAs, Usually, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
@@ -256,17 +256,22 @@ parameters! {
             new value. See pgbaton-setup(7).",
     }
 
-    sync: String => SyncMode {
-        parser: one_of(&[("off", SyncMode::Off), ("on", SyncMode::On), ("strict", SyncMode::Strict)]),
+    sync: String => Option<SyncMode> {
+        parser: one_of(&[
+            ("", None),
+            ("off", Some(SyncMode::Off)),
+            ("on", Some(SyncMode::On)),
+            ("strict", Some(SyncMode::Strict)),
+        ]),
         expected: "off, on or strict",
-        default: Value("off"),
+        default: Usually("on"),
         reloadable: true,
         short: "Synchronous commits: `off`, `on` or `strict`",
         long: "Whether the agent manages `synchronous_standby_names`. With `on` a commit waits for `sync_standbys` \
             standbys, or for fewer while fewer are there. With `strict` it waits until there are enough. In both cases \
             the agent records which nodes may hold the commits, and refuses a promotion that might lose one. With \
-            `off` the administrator's own setting applies, or applies again. This needs PostgreSQL 13 or newer. See \
-            pgbaton-sync(7).",
+            `off` the administrator's own setting applies, or applies again. While the parameter is not set, a server \
+            that has its own setting keeps it. See pgbaton-sync(7).",
     }
 
     sync_standbys: String => usize {
@@ -569,7 +574,7 @@ mod tests {
         ] {
             for text in texts {
                 let parameters = read(&[("sync", text), ("slots", text)]);
-                assert_eq!((parameters.sync(), parameters.slots()), (Ok(sync), Ok(slots)), "{text}");
+                assert_eq!((parameters.sync(), parameters.slots()), (Ok(Some(sync)), Ok(slots)), "{text}");
             }
         }
         let parameters = read(&[("sync_method", "ANY"), ("election_timeout", "1min"), ("maxlag", "16MB")]);

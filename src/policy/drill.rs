@@ -123,7 +123,7 @@ pub(crate) fn risks_of_failover(overview: &Overview, member: &Member) -> Vec<&'s
     if overview.leader() != Some(member) {
         return risks;
     }
-    if overview.definition.parameters().sync() == Ok(SyncMode::Off) {
+    if overview.sync() == Ok(SyncMode::Off) {
         risks.push("with sync=off, the failover can lose acknowledged commits");
     }
     if !member.attributes.contains_key(DRILLED) {

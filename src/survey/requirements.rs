@@ -17,7 +17,7 @@ use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::login::line_admitting_itself;
 use crate::policy::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaint_of_version, complaints, is_local};
 use crate::policy::site;
-use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance, complaint_of_name};
+use crate::policy::sync::checks::{complaint_of_instance, complaint_of_name, complaint_of_role};
 use crate::policy::sync::memory::Warning;
 use crate::policy::sync::target::Wish;
 use crate::sys::{Deadline, Ownership, Program};
@@ -97,7 +97,7 @@ pub(crate) fn complaints_of_start(node: &Node) -> Vec<Failure> {
 /// Why `sync` cannot work on this node.
 fn complaint_of_sync(node: &Node) -> Option<String> {
     let parameters = &node.parameters;
-    Wish::is_on(parameters).then_some(())?;
+    Wish::is_demanded(parameters).then_some(())?;
     complaint_of_instance(data_directory::major_version(&node.instance), &parameters.start_opts).or_else(|| {
         let nodes = members::nodes(node.deadline.at_most(ONE_LOOK)).unwrap_or_default();
         complaint_of_name(&node.name().ok()?, &nodes)
@@ -106,10 +106,9 @@ fn complaint_of_sync(node: &Node) -> Option<String> {
 
 /// Whether the agent's role lacks what `sync` needs.
 pub(crate) fn complaint_of_privileges(node: &Node, session: &Session) -> Option<Failure> {
-    Wish::is_on(&node.parameters).then_some(())?;
+    Wish::is_demanded(&node.parameters).then_some(())?;
     let may = sync::may_set(session, node.deadline.at_most(ONE_LOOK)).unwrap_or(true);
-    let text = || format!("sync cannot change synchronous_standby_names; {PRIVILEGES}");
-    (!may).then(|| Failure::new(ExitCode::NotInstalled, text()))
+    (!may).then(|| Failure::new(ExitCode::NotInstalled, complaint_of_role()))
 }
 
 /// A resource or node name that is indistinguishable from another. The list of nodes is read only if this node's

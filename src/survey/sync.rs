@@ -5,9 +5,12 @@ use std::collections::BTreeMap;
 use super::node::{Fact, Node, Unknown};
 use crate::cluster::{heartbeats, members, safety_records, state};
 use crate::instance::Session;
-use crate::instance::files::{control, settings};
+use crate::instance::files::{control, data_directory, settings};
 use crate::instance::server::sync;
-use crate::policy::sync::checks::{warning_of_commit, warning_of_slot};
+use crate::policy::sync::checks::{
+    complaint_of_instance, complaint_of_name, complaint_of_role, warning_of_commit, warning_of_slot,
+};
+use crate::policy::sync::default::Verdict;
 use crate::policy::sync::guards::Membership;
 use crate::policy::sync::memory::Warning;
 use crate::policy::sync::target::Known;
@@ -35,6 +38,25 @@ pub fn states(node: &Node, deadline: Deadline) -> Fact<[BTreeMap<NodeName, Strin
 /// This instance's system identifier.
 pub fn system(node: &Node, deadline: Deadline) -> Fact<SystemId> {
     control::read(&node.instance, deadline).map(|control| control.system).map_err(|e| Unknown(e.to_string()))
+}
+
+/// What an unset `sync` means for this server. One node that cannot be named is an obstacle on all: it would never count
+/// as a standby, and so could never be promoted.
+pub(crate) fn default_for(node: &Node, session: &Session, deadline: Deadline) -> Fact<Verdict> {
+    let unknown =
+        |why: String| Unknown(format!("cannot see whether the agent is to manage synchronous commits: {why}"));
+    let set_by = sync::set_by(session, deadline).map_err(|e| unknown(e.to_string()))?;
+    Verdict::of(set_by, || {
+        let version = data_directory::major_version(&node.instance);
+        if let Some(complaint) = complaint_of_instance(version, &node.parameters.start_opts) {
+            return Ok(Some(complaint));
+        }
+        if !sync::may_set(session, deadline).map_err(|e| unknown(e.to_string()))? {
+            return Ok(Some(complaint_of_role()));
+        }
+        let nodes = members::nodes(deadline).map_err(|e| unknown(e.to_string()))?;
+        Ok(nodes.iter().find_map(|name| complaint_of_name(name, &nodes)))
+    })
 }
 
 /// What else weakens synchronous commits. The agent's own session overrides `synchronous_commit`, so the server's value

@@ -74,7 +74,7 @@ The clone needs these meta attributes.
 fn row(entry: &Entry) -> String {
     let default = match entry.default {
         Unset::Empty => String::new(),
-        Unset::Value(value) => format!("`{value}` "),
+        Unset::Value(value) | Unset::Usually(value) => format!("`{value}` "),
         Unset::SameAs(other) => format!("same as `{other}` "),
     };
     let (name, reloadable) = (entry.name, if entry.reloadable { "yes" } else { "no" });

@@ -10,6 +10,7 @@ use std::path::Path;
 use super::as_owner::{self, AsOwnerError};
 use super::io::{beside, mode_for, read_bytes, replace_checked};
 use crate::instance::Instance;
+use crate::policy::sync::default::SetBy;
 use crate::sys::Deadline;
 use crate::types::{StandbyNames, quoted};
 
@@ -109,6 +110,24 @@ pub(in crate::instance) fn managed_standby_names(instance: &Instance, deadline: 
         .filter(|kept| !unwrapped(kept).is_empty())
         .and(last_value(&text, NAMES))
         .map(str::to_owned)
+}
+
+/// Who has set `synchronous_standby_names`, as far as the agent's mark in this file tells.
+pub(crate) fn standby_names_set_by(instance: &Instance, deadline: Deadline) -> Result<SetBy, AsOwnerError> {
+    let data = instance.data_directory().to_owned();
+    let text = as_owner::run(instance, move || read(&data), deadline)?;
+    Ok(set_by_mark(last_value(&text, OWN_NAMES).map_or("", unwrapped)))
+}
+
+/// What this value of [`OWN_NAMES`] tells.
+pub(in crate::instance) fn set_by_mark(mark: &str) -> SetBy {
+    if mark.is_empty() {
+        SetBy::Nobody
+    } else if mark.strip_prefix(KEPT).is_some_and(|own| !own.is_empty()) {
+        SetBy::Administrator
+    } else {
+        SetBy::Agent
+    }
 }
 
 /// Whether the file has a value of the agent's that is not empty.

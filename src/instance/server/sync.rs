@@ -14,6 +14,7 @@ use super::upstream::literal;
 use crate::instance::Instance;
 use crate::instance::files::auto_conf::{self, KEPT, NAMES, NOTHING_KEPT, OWN_NAMES};
 use crate::instance::process::procfs::{is_asleep_without_hangup, is_suspended, title};
+use crate::policy::sync::default::SetBy;
 use crate::policy::sync::sending::{Look, Sender};
 use crate::sys::{Deadline, Pace};
 use crate::types::{Lsn, SenderState, StandbyNames, quoted};
@@ -82,6 +83,25 @@ pub fn look(instance: &Instance, session: Option<&Session>, deadline: Deadline) 
 /// When the server does not answer.
 pub fn is_managed(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     session.is_true(&format!("select current_setting('{OWN_NAMES}', true) <> ''"), deadline)
+}
+
+/// Who has set it. The agent's value hides one in the other configuration files, which only some roles may read.
+pub(crate) fn set_by(session: &Session, deadline: Deadline) -> Result<SetBy, SqlError> {
+    const IN_EFFECT: &str = "select current_setting('pgbaton.own_standby_names', true) as mark, setting <> '' as is_set, \
+         source = 'command line' as is_option, has_function_privilege('pg_show_all_file_settings()', 'execute') as may_read \
+         from pg_settings where name = 'synchronous_standby_names'";
+    const HIDDEN: &str = "select coalesce((select setting <> '' from pg_show_all_file_settings() \
+         where lower(name) = 'synchronous_standby_names' and sourcefile not like '%postgresql.auto.conf' \
+         order by seqno desc limit 1), false)";
+    let row = session.query(IN_EFFECT, deadline)?.pop();
+    let row = row.ok_or_else(|| SqlError::Broken(format!("the server does not show {NAMES}")))?;
+    let mark = row.text("mark").unwrap_or_default();
+    let is_own = if mark.is_empty() || row.is_true("is_option") {
+        row.is_true("is_set")
+    } else {
+        mark == NOTHING_KEPT && row.is_true("may_read") && session.is_true(HIDDEN, deadline)?
+    };
+    Ok(if is_own { SetBy::Administrator } else { auto_conf::set_by_mark(mark) })
 }
 
 /// Changes the setting, and returns once a new session has it. By then the postmaster has signalled all its children:

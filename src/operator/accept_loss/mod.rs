@@ -271,7 +271,7 @@ fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
             None if now.is_silent(&leader.name) => format!("{} to answer", leader.name),
             None if now.commits_wait(leader) => {
                 // With `sync=on`, the agent lets the commits go on by itself.
-                let needs_standby = definition.parameters().sync() != Ok(SyncMode::On);
+                let needs_standby = now.sync() != Ok(SyncMode::On);
                 is_in_vain = needs_standby && context.findings(&now).leave_alone(&now, &leader.name);
                 let outlook = if is_in_vain { ", and none will come by itself" } else { "" };
                 format!("a standby, without which commits wait{outlook}")

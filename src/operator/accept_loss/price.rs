@@ -243,8 +243,7 @@ impl<'a> Price<'a> {
             ));
         }
         let running = overview.status.members.iter().filter(|member| member.role.is_some()).count();
-        if parameters.sync() == Ok(SyncMode::Strict) && parameters.sync_standbys().is_ok_and(|needed| running <= needed)
-        {
+        if overview.sync() == Ok(SyncMode::Strict) && parameters.sync_standbys().is_ok_and(|needed| running <= needed) {
             warnings
                 .push("under sync=strict, commits will wait for another standby; start one, or set sync=on".to_owned());
         }

@@ -44,7 +44,7 @@ pub(super) fn show_consequences(run: &Run<'_>, plan: &Plan, checked: &Checked) -
     if !cloned.iter().any(|it| it.instance_state().is_some_and(|state| state.is_streaming())) {
         run.warn("no node keeps the old database whole and up to date; take a backup first, or give --no-link");
     }
-    let commits = if parameters.sync() == Ok(SyncMode::Strict) { ", and commits wait" } else { "" };
+    let commits = if parameters.sync() == Ok(Some(SyncMode::Strict)) { ", and commits wait" } else { "" };
     run.warn(&format!("until a standby streams again there is no failover{commits}"));
     if parameters.has_other_site() {
         run.warn("the other site stops following, and has only the old data until you upgrade it too");

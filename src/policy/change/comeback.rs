@@ -47,7 +47,7 @@ pub(crate) fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option
 pub(crate) fn is_due_on_record(before: &Overview, now: &Overview, node: &NodeName) -> bool {
     let Some(primary) = now.leader().or(before.leader()) else { return false };
     // A standby of the primary's own zone, while there is no other.
-    let stands_in = now.definition.parameters().sync() == Ok(SyncMode::On)
+    let stands_in = now.sync() == Ok(SyncMode::On)
         && now.durable.ranks.get(node) != Some(&Rank::Excluded)
         && now.durable.claim.claim().is_some_and(|claim| claim.copies == 1);
     before.holds_commits(node)

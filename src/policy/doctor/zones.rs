@@ -8,7 +8,7 @@ use crate::types::{NodeName, Rank, excerpt, listed};
 
 pub(crate) fn sync_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(!facts.parameters.sync_zone.is_empty())?;
-    let Ok(Some(wish)) = Wish::of(&facts.parameters) else {
+    let Some(wish) = facts.overview.sync_wish() else {
         sheet.warn("sync_zone has no effect without sync=on or sync=strict");
         return Ok(());
     };

@@ -21,7 +21,7 @@ pub(super) fn parameters(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let Err(failure) = parameters.sync() {
         sheet.error(format!("{failure}; until then commits may be asynchronous")).see(READ_PARAMETERS);
         told = Some(failure.to_string());
-    } else if Wish::is_on(parameters) {
+    } else if facts.overview.has_sync() {
         if let Some(complaint) = Wish::complaint(parameters) {
             sheet.error(complaint).see(READ_PARAMETERS);
         }

@@ -206,6 +206,8 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
         (Grade::Error, "they wait for the standbys in synchronous_standby_names")
     } else if primary.shows(&Activity::NotInSync) {
         (Grade::Warning, "not in sync")
+    } else if primary.shows(&Activity::SyncFails) && facts.parameters.sync() == Ok(None) && !facts.overview.has_sync() {
+        return asynchronous_unasked(facts, primary, sheet);
     } else if primary.shows(&Activity::SyncFails) {
         (Grade::Warning, "sync fails")
     } else {
@@ -214,7 +216,7 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let cause = with_reason(facts, primary, format!("synchronous commits on {}: {what}", primary.name));
     let finding = sheet.add(grade, cause).on(&primary.name);
     let condition = "no standby can be brought back, and commits may be on one node alone";
-    match (grade, facts.parameters.sync()) {
+    match (grade, facts.overview.sync()) {
         (Grade::Error, Ok(SyncMode::Strict)) => {
             finding.last_resort(condition, cures::set_parameter(facts, "sync", "on"));
         }
@@ -230,6 +232,15 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
         _ => {}
     }
+    finding.see(cures::agents_log(facts));
+    Ok(())
+}
+
+/// The default could not take effect, and nobody has chosen to do without it.
+fn asynchronous_unasked(facts: &Facts, primary: &Member, sheet: &mut Sheet) -> Checked {
+    let cause = with_reason(facts, primary, format!("synchronous commits on {}: sync fails", primary.name));
+    let finding = sheet.error(cause).on(&primary.name);
+    finding.last_resort("a failover may lose the last commits", cures::set_parameter(facts, "sync", "off"));
     finding.see(cures::agents_log(facts));
     Ok(())
 }

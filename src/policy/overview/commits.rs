@@ -58,7 +58,7 @@ pub(crate) fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]
     let others = overview.status.members.iter().filter(|it| it.name != *primary && !gone.contains(&it.name));
     let standbys: Vec<_> = others.filter(follows).map(|it| &it.name).collect();
 
-    let mode = parameters.sync().unwrap_or(SyncMode::Off);
+    let mode = overview.sync().unwrap_or(SyncMode::Off);
     if mode == SyncMode::Off {
         return match OwnSetting::of(overview, primary) {
             None => Commits::Asynchronous,
@@ -86,7 +86,7 @@ pub(crate) fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node:
     let attribute = &parameters.sync_zone;
     let zone = |member: &Member| Some((member.name.clone(), member.attributes.get(attribute)?.clone()));
     let zones = Zones::new(attribute, overview.status.members.iter().filter_map(zone));
-    matches!(parameters.sync(), Ok(SyncMode::On | SyncMode::Strict))
+    overview.has_sync()
         && overview.durable.ranks.get(node) != Some(&Rank::Excluded)
         && (attribute.is_empty() || zones.are_apart(primary, node))
 }
@@ -101,7 +101,7 @@ pub(crate) struct OwnSetting {
 impl OwnSetting {
     /// That of this node's server, under `sync=off`.
     pub(crate) fn of(overview: &Overview, node: &NodeName) -> Option<Self> {
-        if overview.definition.parameters().sync() != Ok(SyncMode::Off) {
+        if overview.sync() != Ok(SyncMode::Off) {
             return None;
         }
         Self::parse(overview.server(node)?.standby_names.as_deref()?)

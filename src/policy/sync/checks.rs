@@ -22,6 +22,11 @@ pub const PRIVILEGES: &str = "make pguser a superuser or, from PostgreSQL 15 on,
     pg_reload_conf(), and ALTER SYSTEM on the parameters synchronous_standby_names and pgbaton.own_standby_names; \
     allow_alter_system must not be off";
 
+/// Why `sync` cannot be used with a role that lacks those.
+pub(crate) fn complaint_of_role() -> String {
+    format!("sync cannot change synchronous_standby_names; {PRIVILEGES}")
+}
+
 /// Why `sync` cannot be used with this instance.
 #[must_use]
 pub fn complaint_of_instance(version: Option<u32>, start_opts: &str) -> Option<String> {

@@ -6,6 +6,7 @@
 //! the one step towards it. `tests/models/sync` explores these functions exhaustively.
 
 pub mod checks;
+pub(crate) mod default;
 pub mod guards;
 pub mod memory;
 pub mod next;

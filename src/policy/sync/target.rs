@@ -55,15 +55,16 @@ pub struct Wish {
 }
 
 impl Wish {
-    /// The wish in the parameters; `None` for `sync=off`. The default stands in for a malformed detail: a typing error
+    /// The wish in this mode; `None` for `sync=off`. The default stands in for a malformed detail: a typing error
     /// must not leave commits waiting for a standby that is gone.
     ///
     /// # Errors
-    /// When `sync` itself is malformed.
-    pub fn of(parameters: &Parameters) -> Result<Option<Wish>, Failure> {
-        let is_strict = match parameters.sync()? {
+    /// When a default is malformed.
+    pub fn of(mode: SyncMode, parameters: &Parameters) -> Result<Option<Wish>, Failure> {
+        let is_strict = match mode {
             SyncMode::Off => return Ok(None),
-            mode @ (SyncMode::On | SyncMode::Strict) => mode == SyncMode::Strict,
+            SyncMode::On => false,
+            SyncMode::Strict => true,
         };
         let default = || Parameters::read(|_| None);
         Ok(Some(Wish {
@@ -74,10 +75,10 @@ impl Wish {
         }))
     }
 
-    /// Whether `sync` is `on` or `strict`.
+    /// Whether somebody has set `sync` to `on` or `strict`. Only then does an obstacle to it fail a start.
     #[must_use]
-    pub fn is_on(parameters: &Parameters) -> bool {
-        matches!(Wish::of(parameters), Ok(Some(_)))
+    pub fn is_demanded(parameters: &Parameters) -> bool {
+        matches!(parameters.sync(), Ok(Some(SyncMode::On | SyncMode::Strict)))
     }
 
     /// The complaint about a malformed detail.

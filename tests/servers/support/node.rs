@@ -302,6 +302,8 @@ impl Node {
             .parameter("pgdata", self.data.to_str().unwrap())
             .parameter("pghost", self.sockets.to_str().unwrap())
             .parameter("pgport", &PORT.to_string())
+            // These tests commit while nothing monitors the primary. Those in `sync` have the other values.
+            .parameter("sync", "off")
             .meta("on_node", &self.name)
             .meta("promotable", "true")
             .meta("promoted_max", "1")

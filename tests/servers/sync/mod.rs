@@ -1,5 +1,6 @@
 //! Synchronous replication that the agent manages.
 
+mod default;
 mod misconfigured;
 mod promotion;
 mod standby_names;

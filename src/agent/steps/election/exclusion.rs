@@ -7,6 +7,7 @@ use super::notes::NotStreamingNote;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Timer;
+use crate::agent::steps::sync;
 use crate::cluster::{finish, heartbeats, members, safety_records, scores};
 use crate::instance::files::{data_directory, promise};
 use crate::instance::position;
@@ -21,7 +22,6 @@ use crate::policy::election::disqualification::{StandbyStep, standby_step};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::GRACE;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::sync::target::Wish;
 use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, now};
 use crate::types::{Failure, Moment, NodeName, Position, Score, Timeline, Vote};
@@ -45,7 +45,7 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
     let note = noted.unwrap_or_else(|| NotStreamingNote { since: Timer::now(), ..NotStreamingNote::default() });
     let away = note.since.elapsed();
     let asks = streams == Some(false) && away >= GRACE;
-    if asks && Wish::is_on(&cx.request.parameters) {
+    if asks && sync::mode::is_on(cx) {
         // The primary may take something else for this standby. The next monitor tries again.
         let _ = heartbeats::publish_as_standby(cx.cluster(), cx.deadline().at_most(TIME / 3));
     }

@@ -4,11 +4,12 @@
 //! If it needs one, `promote` must not find that out: Pacemaker would stop the server, which could not start again.
 
 use crate::agent::context::Context;
+use crate::agent::steps::sync;
 use crate::agent::steps::sync::candidate::needs_new_setting;
 use crate::instance::files::settings;
 use crate::policy::election::ballots::{Ballots, others_among, vote_of};
 use crate::policy::election::patience::DELIVERY;
-use crate::policy::sync::target::{Wish, trusted};
+use crate::policy::sync::target::trusted;
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
@@ -17,7 +18,7 @@ use crate::types::{NodeName, Reach, Vote};
 /// Whether this is such a standby. Clients are waiting, so the files are read only if a monitor has found a mistake,
 /// or before a failover with synchronous commits.
 pub(super) fn ignores_reloads(cx: &Context) -> bool {
-    let may_matter = Wish::is_on(&cx.request.parameters) && !cx.request.notification.is_switchover();
+    let may_matter = sync::mode::is_on(cx) && !cx.request.notification.is_switchover();
     (may_matter || cx.notes.load().next_start.has_mistake())
         && settings::blocks_reloads(cx.instance(), cx.deadline().at_most(ONE_LOOK))
 }

@@ -9,6 +9,7 @@ use super::{marker, plan, worker};
 use crate::agent::context::Context;
 use crate::agent::steps::report;
 use crate::agent::steps::server::stopping;
+use crate::agent::steps::sync;
 use crate::cluster::{members, retry, safety_records, state};
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{processes, progress};
@@ -73,7 +74,7 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Plan, Failure> {
             .filter(|_| progress::streams_by_title(cx.instance()).unwrap_or_else(|| streams(&own))),
         is_at_work: supervisor::is_at_work(cx.instance()),
         standby: standby.map(|node| (node, *node != own && streams(node))),
-        is_synchronous: cx.node.parameters.sync()? != SyncMode::Off
+        is_synchronous: sync::mode::of(cx)? != SyncMode::Off
             || safety_records::read(cluster, cx.deadline())?.claim != Recorded::Absent,
     };
     let verdict = permit(facts);

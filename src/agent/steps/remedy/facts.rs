@@ -8,6 +8,7 @@ use crate::agent::fallback::Fallback;
 use crate::agent::steps::report::CALL;
 use crate::agent::steps::server::torn_record::{self, Lacking};
 use crate::agent::steps::server::{overrides, relaunch};
+use crate::agent::steps::sync;
 use crate::instance::process::{processes, progress};
 use crate::instance::server::{connect, upstream};
 use crate::instance::wal::{history_files, reach, timelines};
@@ -19,7 +20,6 @@ use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::rejoin::standing::Trouble;
 use crate::policy::remedy::{Comparison, Facts, Occasion};
 use crate::policy::standby_health::Stall;
-use crate::policy::sync::target::Wish;
 use crate::types::{Failure, Lsn, NodeName, Record, Timeline};
 
 /// The time for asking the server or the cluster one round of questions.
@@ -143,7 +143,7 @@ pub(super) fn after_failover<'a>(
 ) -> Result<Option<(Found<'a>, Session)>, Failure> {
     let deadline = cx.deadline().at_most(CALL);
     let Ok(session) = connect::connect(cx.instance(), deadline) else { return Ok(None) };
-    let commits_need_standby = Wish::is_on(&cx.request.parameters);
+    let commits_need_standby = sync::mode::is_on(cx);
     let mut found = Found::new(cx, Occasion::Promotion { commits_need_standby });
     found.set_primary(primary, timeline);
     found.look_for_torn_record(cx, &upstream::following(&session, None, deadline)?);

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use super::mode;
 use super::orders::{self, with_advice};
 use super::zones;
 use crate::agent::context::Context;
@@ -26,7 +27,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(30);
 /// Before a launch: makes sure that a promotion by hand finds a setting under which commits wait. The cluster is not
 /// asked, because a switchover waits for this.
 pub(crate) fn prepare_launch(cx: &Context) {
-    if !cx.request.in_cluster() || !Wish::is_on(&cx.request.parameters) {
+    if !cx.request.in_cluster() || !mode::is_on(cx) {
         return;
     }
     let (instance, deadline) = (cx.instance(), cx.deadline().at_most(ONE_LOOK));
@@ -41,8 +42,9 @@ pub(crate) fn prepare_launch(cx: &Context) {
 /// For the monitor of a streaming standby: gives it a setting that is not empty. Its checkpointer may take minutes
 /// to read the first such value, which a failover must not have to wait for. Under `sync=off`, takes that back.
 pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
+    mode::decide(cx, session);
     let deadline = cx.deadline().at_most(ONE_LOOK);
-    let prepared = match Wish::of(&cx.request.parameters) {
+    let prepared = match mode::wish(cx) {
         Ok(Some(wish)) => fill_setting(cx, &wish, session, deadline),
         Ok(None) => take_back(cx, Some(session), deadline),
         Err(_) => Ok(()),
@@ -57,7 +59,7 @@ pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
 
 /// Does that for the successor of a primary that still serves clients, and is to be its standby.
 pub(crate) fn prepare_succession(cx: &Context) {
-    let is_due = Wish::is_on(&cx.request.parameters)
+    let is_due = mode::is_on(cx)
         && cx.is_candidate()
         && cx.request.notification.is_switchover()
         && progress::streams_by_title(cx.instance()) == Some(true);
@@ -108,7 +110,7 @@ fn wanted_setting(
 
 /// Whether this standby needs another setting before it may be promoted with these `trusted` voters.
 pub(crate) fn needs_new_setting(cx: &Context, own: &NodeName, known: &Known, trusted: &Nodes) -> bool {
-    let wish = Wish::of(&cx.request.parameters).ok().flatten();
+    let wish = mode::wish(cx).ok().flatten();
     let wanted = wanted_setting(cx, own, known, wish.as_ref(), trusted);
     wanted.is_some_and(|wanted| wanted.count > 0 && !has_as_strict(cx, &wanted))
 }
@@ -143,7 +145,7 @@ pub(crate) fn prepare(
     session: Option<&Session>,
     deadline: Deadline,
 ) -> Result<bool, Failure> {
-    let wish = Wish::of(&cx.request.parameters);
+    let wish = mode::wish(cx);
     let (own, wanted) = (cx.node.name()?, wish.as_ref().ok().and_then(Option::as_ref));
     let names = wanted_setting(cx, &own, known, wanted, trusted);
     log::debug!("verdict on the standbys to wait for: {names:?}, from {wanted:?}, {known:?}, trusted {trusted:?}");

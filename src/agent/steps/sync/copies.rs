@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::mode;
 use super::queries;
 use super::zones;
 use crate::agent::context::Context;
@@ -29,7 +30,7 @@ const CANDIDATES_VOTE: Duration = Duration::from_secs(1);
 const FETCHING: Duration = Duration::from_secs(5);
 
 fn wish(cx: &Context) -> Option<Wish> {
-    Wish::of(&cx.request.parameters).ok().flatten().filter(|_| follow::follows_promoted(cx))
+    mode::wish(cx).ok().flatten().filter(|_| follow::follows_promoted(cx))
 }
 
 /// After its vote, makes this standby stream from the candidate.

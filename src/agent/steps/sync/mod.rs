@@ -2,6 +2,7 @@
 
 pub(crate) mod candidate;
 pub(crate) mod copies;
+pub(crate) mod mode;
 pub(crate) mod notes;
 mod orders;
 pub(crate) mod queries;

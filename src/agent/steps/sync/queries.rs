@@ -1,6 +1,7 @@
 //! A standby starts no WAL receiver while its replay waits for a query. After a promotion or a restart of the primary it
 //! would stay away for as long as that query runs, and commits would wait for it or go without it.
 
+use super::mode;
 use super::zones;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
@@ -8,7 +9,7 @@ use crate::cluster::state;
 use crate::instance::Session;
 use crate::instance::server::replay;
 use crate::policy::instance_state::InstanceState;
-use crate::policy::sync::target::{Wish, is_needed};
+use crate::policy::sync::target::is_needed;
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::types::{NodeName, Rank};
@@ -30,7 +31,7 @@ pub(crate) fn end_if_commits_need_standby(cx: &Context, session: Option<&Session
 
 /// Whether this standby's replay waits for a query, and `sync` is on.
 pub(super) fn is_held_up(cx: &Context) -> bool {
-    Wish::is_on(&cx.request.parameters) && replay::replay_waits_for_clients(cx.instance())
+    mode::is_on(cx) && replay::replay_waits_for_clients(cx.instance())
 }
 
 /// `serves` tells whether another standby has the WAL of `primary`, which may be a candidate still.
@@ -53,7 +54,7 @@ pub(super) fn end_unless_others_serve(
 }
 
 fn do_commits_need_it(cx: &Context, primary: &NodeName, serves: impl Fn(&NodeName) -> bool) -> bool {
-    let (Ok(own), Ok(Some(wish))) = (cx.node.name(), Wish::of(&cx.request.parameters)) else { return false };
+    let (Ok(own), Ok(Some(wish))) = (cx.node.name(), mode::wish(cx)) else { return false };
     let Some(known) = survey::sync::known(&cx.node, cx.deadline().at_most(ONE_LOOK)).known() else { return false };
     let zones = zones::refresh(cx);
     let is_apart = |node: &NodeName| zones.as_ref().is_none_or(|zones| zones.are_apart(primary, node));

@@ -1,11 +1,11 @@
 //! Writes the record of synchronous commits again after a tool has replaced the configuration. Elections do not wait for
 //! that, but only then is the record on disk again, and can an administrator remove it to accept a loss.
 
+use super::mode;
 use crate::agent::context::Context;
 use crate::cluster::{ClusterError, claim, members, safety_records};
 use crate::policy::election::durable::Durable;
 use crate::policy::sync::rollback::Found;
-use crate::policy::sync::target::Wish;
 use crate::sys::Deadline;
 use crate::types::Role;
 
@@ -13,7 +13,7 @@ use crate::types::Role;
 /// under `sync=off` removes a copy that has outlasted the record.
 pub(crate) fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Durable, ClusterError> {
     let (durable, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
-    let maintained = match (role, Wish::of(&cx.request.parameters)) {
+    let maintained = match (role, mode::wish(cx)) {
         (Role::Primary, Ok(Some(_))) if durable.claim.claim().is_some() => restore(cx, &found, true, deadline),
         (Role::Primary, Ok(None)) if found.is_left_over() => claim::remove(cx.cluster(), deadline),
         _ if !found.is_intact() => restore(cx, &found, false, deadline),

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use super::mode;
 use super::notes::SyncNotes;
 use super::orders::{self, with_advice};
 use super::zones;
@@ -80,6 +81,7 @@ impl Run {
 
 /// The upkeep of a monitor. Returns the primary's condition, given the one without regard to synchronous commits.
 pub(crate) fn on_monitor(cx: &Context, session: &Session, plain: Option<Condition>) -> Option<Condition> {
+    mode::decide(cx, session);
     match maintain(cx, Some(session), Occasion::Monitor) {
         Ok(None) => plain,
         Ok(Some(outcome)) => {
@@ -116,7 +118,7 @@ pub(crate) fn on_monitor_without_login(cx: &Context) -> Option<Condition> {
 
 /// The upkeep in a notification. Before a stop, commits stop waiting for the standbys concerned.
 pub(crate) fn on_notification(cx: &Context, occasion: Occasion) {
-    if !Wish::is_on(&cx.request.parameters) || !is_the_clusters_primary(cx) {
+    if !mode::is_on(cx) || !is_the_clusters_primary(cx) {
         return;
     }
     let leaving = if occasion == Occasion::BeforeStop { &cx.request.notification.stop[..] } else { &[] };
@@ -133,7 +135,7 @@ pub(crate) fn on_notification(cx: &Context, occasion: Occasion) {
 /// not delay the address.
 pub(crate) fn after_promotion(cx: &Context) {
     let standbys = cx.request.notification.present_at_promotion().len().saturating_sub(1);
-    if Wish::of(&cx.request.parameters).ok().flatten().is_none_or(|wish| standbys < wish.standbys) {
+    if mode::wish(cx).ok().flatten().is_none_or(|wish| standbys < wish.standbys) {
         on_notification(cx, Occasion::Notification);
     }
 }
@@ -173,7 +175,7 @@ fn maintain_afresh(cx: &Context, occasion: Occasion, leaving: &[NodeName]) -> Op
 
 /// Logs how many clients a shutdown will leave without an answer.
 pub(crate) fn warn_of_waiters(cx: &Context, session: &Session) {
-    let is_on = Wish::is_on(&cx.request.parameters);
+    let is_on = mode::is_on(cx);
     let look = is_on.then(|| sync::look(cx.instance(), Some(session), cx.deadline().at_most(ONE_LOOK)));
     if let Some(count @ 1..) = look.and_then(Result::ok).map(|look| look.waiters.len()) {
         log::warn!("{count} commits still wait for a standby; their clients will not be told whether they succeeded");
@@ -189,9 +191,12 @@ fn is_the_clusters_primary(cx: &Context) -> bool {
 /// Takes the steps that are due, and logs a new complaint. `None` under `sync=off`, and on a standby.
 fn maintain(cx: &Context, session: Option<&Session>, occasion: Occasion) -> Result<Option<Outcome>, Problem> {
     let deadline = cx.deadline().at_most(TIME);
-    let result = match Wish::of(&cx.request.parameters) {
+    let result = match mode::wish(cx) {
         Ok(Some(wish)) => run_upkeep(cx, wish, session, occasion, deadline),
-        Ok(None) => take_back(cx, session, deadline).map(|()| None),
+        Ok(None) => take_back(cx, session, deadline).and_then(|()| match mode::obstacle(cx) {
+            Some(why) => Err(format!("commits are asynchronous, and a failover may lose them: {why}")),
+            None => Ok(None),
+        }),
         Err(failure) => {
             cx.notes.change(|notes| notes.sync.memory.confirmed = None);
             Err(format!("{failure}; until then nothing about synchronous commits is changed"))
