@@ -177,7 +177,7 @@ lab-campaigns:
 	@$(MAKE) --no-print-directory lab-scenarios LAB_OPTIONS=--repetitions UPGRADES=
 	@$(MAKE) --no-print-directory lab-faults
 	@$(MAKE) --no-print-directory campaign-commands SEED=51 SYNC=on PGBOUNCER=1
-	@$(MAKE) --no-print-directory campaign-commands SEED=52
+	@$(MAKE) --no-print-directory campaign-commands SEED=52 SYNC=off
 	@$(MAKE) --no-print-directory campaign-sites SEED=1 FAULTS=30
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
 	@LAB_DISKS=xfs $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SBD=1 SYNC=on SEED=46 FAULTS=20 MINUTES=
@@ -261,7 +261,7 @@ lab-earlier:
 # AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, defaults, or choices like
 # slots=yes,rejoin=clone; NODES=2, 3 or 5 and SYNCHRONOUS=1 override it.
 # WITHOUT=load,slips,sequences,conditions makes rounds easier.
-# SYNC=on or strict has the agent manage synchronous commits, with SYNC_STANDBYS=1 to 4 and SYNC_METHOD=any or first.
+# SYNC=on, strict or off overrides the profile's sync, with SYNC_STANDBYS=1 to 4 and SYNC_METHOD=any or first.
 # SBD=1 fences three nodes by watchdogs. LAB_DISKS=xfs gives the nodes another file system than ext4.
 # Ends with an error when something is found.
 AGENT ?= pgbaton
@@ -299,13 +299,13 @@ campaign-lasting: lab-ready
 
 # The commits that clusters may be running, the newest first. The scenarios that upgrade begin with RELEASED; only they need
 # git's history. Each commit is built once, and without LTO, which would take minutes.
-RELEASES = af1617cc74aa71be29524e55beb347be57af769a \
+RELEASES = a5bb09aa338583b34dc3f1be4ccf1f0ee7d4b6e5 af1617cc74aa71be29524e55beb347be57af769a \
 	ad022d19ffc1a24251210d36f01d1c60ef3d5c6b d3ef7e23110d4540355e9fad940bb91bfb5b0d55 \
 	3632df2c2b597c2b4682ab4416b1ab9ba7eb079c 5096902f17f17606f9c1714178570f84397e8f85 \
 	1f3711a0e99edf11011e85782693ac10e56e0419 7e316e0ab39c53f4b74e434fd55429ee673513ea
 RELEASED = $(firstword $(RELEASES))
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
-UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade upgrade_with_a_backlog sync_upgrade sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes drain_a_released_node,$(SCENARIOS)),$(if $(SHORT),,yes))
+UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade upgrade_with_a_backlog sync_upgrade sync_default_upgrade sync_default_upgrade_with_own_setting sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes drain_a_released_node,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
 	@test -f $(RELEASED_TREE)/*.deb || CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
@@ -333,10 +333,10 @@ lab-shard-%:
 		--shard $(subst -of-,/,$*) $(if $(RESUME),--resume) $(EXCEPT:%=--except %) $(LAB_OPTIONS) $(SCENARIOS) \
 		|| status=$$?; $(LAB) down; exit $$status
 
-# A short campaign of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12
+# A short campaign with sync=off, of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12
 .PHONY: lab-faults
 lab-faults:
-	@$(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SEED=12 FAULTS=20 MINUTES= SYNCHRONOUS= SYNC= SYNC_STANDBYS= SYNC_METHOD= WITHOUT=load,slips,sequences,conditions
+	@$(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SEED=12 FAULTS=20 MINUTES= SYNCHRONOUS= SYNC=off SYNC_STANDBYS= SYNC_METHOD= WITHOUT=load,slips,sequences,conditions
 
 .PHONY: has-cargo
 has-cargo:

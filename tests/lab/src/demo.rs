@@ -6,7 +6,6 @@ use crate::cluster::created::CREATED;
 use crate::error::Result;
 use crate::harness::pgbouncer::{Pgbouncer, Unharmed};
 use crate::harness::sites::{self, Site, eventually};
-use crate::harness::sync::Rule;
 use crate::harness::{Lab, Report, full_strength};
 
 pub(crate) fn show(wish: &Wish) -> Result<()> {
@@ -16,8 +15,7 @@ pub(crate) fn show(wish: &Wish) -> Result<()> {
     };
     println!("building a cluster of {} {how} ...", wish.nodes.join(", "));
     let lab = full_strength::build_anew(wish)?;
-    println!("setting sync=on, as the README does, and starting PgBouncer with packaging/examples/pgbouncer.ini ...");
-    lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    println!("starting PgBouncer with packaging/examples/pgbouncer.ini ...");
     let [pooler] = lab.pgbouncers(&lab.a_standby()?, [""])?;
     let (pooled, direct) = switch_over(&lab, &pooler)?;
     let lost = lose_the_primarys_node(&lab)?;

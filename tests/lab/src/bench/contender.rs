@@ -161,7 +161,8 @@ impl Contender {
             sbd: false,
             // A loop device would add to the cost of each flush.
             disks: Disks::Directories,
-            profile: Profile::default(),
+            // The stage switches it on for the rounds of `Synchronous`.
+            profile: Profile::default().without_sync(),
             version: None,
         }
     }

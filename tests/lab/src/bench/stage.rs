@@ -14,7 +14,7 @@ use crate::cluster::state::{RESOURCE, State};
 use crate::error::Result;
 use crate::harness::lab::CLONE;
 use crate::harness::{Lab, full_strength};
-use crate::profile::{Profile, SyncMode};
+use crate::profile::Profile;
 use crate::wait::{self, Seen};
 use crate::{package, switch};
 
@@ -277,13 +277,12 @@ fn switch_sync(lab: &Lab, is_on: bool) -> Result<()> {
     if lab.parameter(RESOURCE, "sync") != value {
         lab.write_parameters(&[("sync", value)])?;
     }
-    let on = Profile { sync: SyncMode::On, ..Profile::default() };
     wait::until(&format!("sync={value} in effect"), FIRST_LIMIT, || {
         let (state, primary) = (lab.state()?, lab.primary()?);
         let words = state.words.get(&primary).map_or("", String::as_str);
         let missing = match is_on {
             _ if words.ends_with("in sync") != is_on => Some(format!("{primary} says '{words}'")),
-            true => claim::shortfall(&on, &lab.nodes(), &state)?,
+            true => claim::shortfall(&Profile::default(), &lab.nodes(), &state)?,
             false => Claim::seen_by(&primary)?.map(|claim| format!("the record is {claim}")),
         };
         Ok(missing.map_or(Seen::Yes(()), Seen::NotYet))

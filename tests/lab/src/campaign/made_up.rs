@@ -108,7 +108,7 @@ fn empty(survivor: &str) -> MadeUp {
         agent: "pgbaton".to_owned(),
         nodes,
         synchronous: false,
-        profile: Profile::default(),
+        profile: Profile::default().without_sync(),
         rounds: vec![round],
     })
 }
@@ -434,7 +434,8 @@ impl MadeUp {
     }
 
     pub(super) fn with_profile(mut self, profile: &str) -> Self {
-        self.0.profile = profile.parse().unwrap();
+        // These cases are asynchronous unless they say otherwise. The last choice counts.
+        self.0.profile = format!("sync=off,{profile}").parse().unwrap();
         self
     }
 

@@ -77,7 +77,7 @@ pub(crate) struct CampaignArgs {
     /// Commits wait for a standby, whatever the profile says
     #[arg(long)]
     synchronous: bool,
-    /// The agent manages synchronous commits; a drawn profile gives up what does not go with that
+    /// The agent's sync, whatever the profile says; a drawn profile gives up what does not go with that
     #[arg(long, value_enum)]
     sync: Option<SyncMode>,
     /// For so many standbys a commit waits then
@@ -248,11 +248,17 @@ fn profile(args: &CampaignArgs, seed: u64) -> Result<Profile> {
 
 /// What was asked for by name stays as it is, and is refused when it clashes.
 fn with_sync(args: &CampaignArgs, mut profile: Profile) -> Profile {
+    // Only this agent has `sync`, which would hide the user's own setting.
+    if args.agent != Agent::Pgbaton || args.synchronous {
+        profile = profile.without_sync();
+    }
     profile.sync = args.sync.unwrap_or(profile.sync);
     profile.sync_standbys = args.sync_standbys.unwrap_or(profile.sync_standbys);
     profile.sync_method = args.sync_method.unwrap_or(profile.sync_method);
-    if args.profile != Wanted::Drawn || !profile.has_sync() {
-        return profile;
+    if args.profile != Wanted::Drawn || args.sync.is_none_or(|mode| mode == SyncMode::Off) {
+        // A number of nodes that was asked for may leave a drawn profile no room for `sync`.
+        let is_drawn_in_vain = args.profile == Wanted::Drawn && profile.clash().is_some();
+        return if is_drawn_in_vain { profile.without_sync() } else { profile };
     }
     if args.nodes.is_none() && !args.sbd {
         profile.nodes = profile.enough_nodes();
@@ -514,7 +520,7 @@ mod tests {
             }
         }
         let five = profile_of("--profile plain --nodes 5 --sync on --sync-standbys 2", 1).unwrap();
-        assert_eq!(five.to_string(), "nodes=five,sync=on,sync_standbys=2");
+        assert_eq!(five.to_string(), "nodes=five,sync_standbys=2");
         assert!(profile_of("--profile role=monitor,slots=off --sync on", 1).is_err());
         assert!(profile_of("--nodes 2 --sync on --sync-standbys 2", 1).is_err());
     }

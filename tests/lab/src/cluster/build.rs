@@ -224,10 +224,11 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
 fn example(plan: &Plan) -> Result<String> {
     let example = definition(&plan.example)?;
     if plan.agent == STATEFUL {
-        return Ok(example.replace(r#"bindir="$BINDIR" pgdata="$PGDATA""#, ""));
+        return Ok(example.replace(r#"bindir="$BINDIR" pgdata="$PGDATA""#, "").replace(r#" sync="$SYNC""#, ""));
     }
-    let parameters: Vec<_> =
-        parameters_of_profile(plan).iter().map(|(name, value)| format!("{name}=\"{value}\"")).collect();
+    // The examples have a variable for `sync`.
+    let others = parameters_of_profile(plan).into_iter().filter(|(name, _)| name != "sync");
+    let parameters: Vec<_> = others.map(|(name, value)| format!("{name}=\"{value}\"")).collect();
     if parameters.is_empty() {
         return Ok(example);
     }
@@ -318,6 +319,7 @@ fn run_example(plan: &Plan) -> Result<()> {
         format!("NODES={}", names.join(" ")),
         format!("VIP={VIP}"),
         format!("PGDATA={}", plan.pgdata_of_agent().display()),
+        plan.profile.sync_variable(),
         "FENCE_AGENT=fence_lab".to_owned(),
         "FENCE_OPTIONS=plug=%n".to_owned(),
     ];

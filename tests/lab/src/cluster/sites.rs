@@ -59,7 +59,7 @@ pub(crate) fn wish(wish: &Wish) -> Wish {
     Wish {
         nodes: A.nodes.into_iter().chain(B.nodes).chain([ARBITRATOR]).map(str::to_owned).collect(),
         example: EXAMPLE.to_owned(),
-        profile: Profile { layout: Layout::Debian, ..Profile::default() },
+        profile: Profile { layout: Layout::Debian, sync: wish.profile.sync, ..Profile::default() },
         ..wish.clone()
     }
 }
@@ -161,6 +161,7 @@ fn settings(plan: &Plan, place: Place, options: &[String]) -> Vec<String> {
         format!("NODES={}", place.nodes.join(" ")),
         format!("SITE_ADDRESS={}", place.address),
         format!("OTHER_SITE={}", place.other().address),
+        plan.profile.sync_variable(),
         format!("PGDATA={}", plan.pgdata().display()),
         format!("START_OPTS=-c config_file={}/postgresql.conf", plan.configuration().display()),
     ];

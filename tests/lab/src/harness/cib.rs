@@ -8,8 +8,10 @@ use std::path::PathBuf;
 use roxmltree::Document;
 
 use super::lab::Lab;
+use crate::cluster::state::RESOURCE;
 use crate::error::{Doing, Result, unexpected};
 use crate::paths;
+use crate::profile::Profile;
 
 const SYNC: &str = "pgbaton-pgsql-sync";
 const SYNC_TOOL: [&str; 7] = ["crm_attribute", "--type", "crm_config", "--set-name", "pgbaton-pgsql", "--name", SYNC];
@@ -28,6 +30,8 @@ pub(crate) struct Cib {
     pub epoch: u64,
     /// The agent's entries by name; that of a node ends with ` of NODE`.
     entries: BTreeMap<String, String>,
+    /// The resource's parameters that begin with `sync`, as `name=value`.
+    sync_parameters: BTreeSet<String>,
 }
 
 impl Record {
@@ -57,7 +61,20 @@ impl Cib {
             let name = node.map_or_else(|| name.to_owned(), |node| format!("{name} of {node}"));
             Some((name, pair.attribute("value")?.to_owned()))
         });
-        Ok(Self { epoch, entries: entries.collect() })
+        let resource =
+            root.descendants().filter(|it| it.has_tag_name("primitive") && it.attribute("id") == Some(RESOURCE));
+        let sync_parameters = resource.flat_map(|it| it.descendants()).filter_map(|pair| {
+            let name = pair.attribute("name").filter(|name| name.starts_with("sync"))?;
+            Some(format!("{name}={}", pair.attribute("value")?))
+        });
+        Ok(Self { epoch, entries: entries.collect(), sync_parameters: sync_parameters.collect() })
+    }
+
+    /// Whether synchronous commits are configured as that profile has them on these nodes.
+    pub(super) fn has_sync_of(&self, profile: &Profile, nodes: &[String]) -> bool {
+        let has_rank = |node: &String| self.entries.contains_key(&format!("{SYNC} of {node}"));
+        self.sync_parameters == BTreeSet::from_iter(profile.sync_parameters())
+            && nodes.iter().all(|node| has_rank(node) == (profile.excluded(nodes) == Some(node)))
     }
 
     /// The record as it is written, readable or not.

@@ -102,7 +102,8 @@ fn shortfall_of_today(lab: &Lab, state: &State) -> Result<Option<String>> {
             return Ok(Some(missing));
         }
     }
-    if lab.plan.profile.has_sync() {
+    // A scenario that configures it otherwise says itself what it waits for.
+    if lab.plan.profile.has_sync() && lab.cib()?.has_sync_of(&lab.plan.profile, &lab.nodes()) {
         if let Some(missing) = claim::shortfall(&lab.plan.profile, &lab.nodes(), state)? {
             return Ok(Some(missing));
         }
@@ -208,7 +209,7 @@ fn mend(lab: &Lab) -> Result<()> {
     bring_nodes_back(lab)?;
     let had_sync = lab.has_switched_sync()?;
     undo_in_the_cluster(lab)?;
-    if had_sync {
+    if had_sync || lab.plan.profile.has_sync() {
         lab.remove_damaged_record()?;
     }
     lab.nodes().iter().try_for_each(|node| lab.take_wal_volume_back(node))?;
@@ -219,7 +220,9 @@ fn mend(lab: &Lab) -> Result<()> {
 /// Waits until the agent has acted on the parameters that were taken back, and removes what the nodes have kept aside.
 pub(super) fn tidy(lab: &Lab, had_sync: bool) -> Result<()> {
     if had_sync {
-        lab.wait_until_sync_is_taken_back()?;
+        if !lab.plan.profile.has_sync() {
+            lab.wait_until_sync_is_taken_back()?;
+        }
         wait_for(lab, MEND_LIMIT)?;
     }
     if lab.plan.has_slots() {

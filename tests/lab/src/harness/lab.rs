@@ -417,7 +417,11 @@ impl Lab {
     }
 
     /// From now on a commit waits for one standby: with this nothing acknowledged may be lost, whatever dies.
+    /// With `sync=off` that takes a setting of the user's own.
     pub(crate) fn use_synchronous_commit(&self) -> Result<()> {
+        if self.plan.profile.has_sync() {
+            return Ok(());
+        }
         for node in self.nodes() {
             let others: Vec<_> = self.nodes().into_iter().filter(|other| *other != node).collect();
             let list = others.iter().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(", ");

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::cib::Record;
 use super::lab::{Lab, SCENARIO_CONF, brief, is_reachable};
+use crate::cluster::state::RESOURCE;
 use crate::error::{Doing, Result, unexpected};
 use crate::node::power_cut;
 use crate::paths;
@@ -57,7 +58,9 @@ impl Lab {
     /// Sets these parameters of the agent, `sync` among them, and waits until all standbys that run count by that rule.
     pub(crate) fn use_sync(&self, rule: Rule, parameters: &[(&str, &str)]) -> Result<()> {
         let state = self.state()?;
-        self.let_standbys_retry_soon()?;
+        if !self.plan.profile.has_sync() {
+            self.let_standbys_retry_soon()?;
+        }
         self.change_sync(parameters)?;
         self.wait_for_sync(rule, &[state.promoted, state.unpromoted].concat())?;
         self.wait_until_idle()
@@ -66,6 +69,9 @@ impl Lab {
     /// Only sets them, for this scenario. The primary stays the same node, even where the released agent
     /// has started the instances and Pacemaker restarts them.
     pub(crate) fn change_sync(&self, parameters: &[(&str, &str)]) -> Result<()> {
+        if parameters.iter().all(|(name, value)| self.parameter(RESOURCE, name) == *value) {
+            return Ok(());
+        }
         let primary = self.primary()?;
         self.set_parameters(parameters)?;
         if self.wait_for_primary()? != primary {

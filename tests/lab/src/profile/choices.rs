@@ -225,7 +225,7 @@ impl Profile {
     /// Whether it is a matter of PostgreSQL and its commits alone, on three nodes.
     pub(crate) fn is_for_any_agent(&self) -> bool {
         let Self { setup, wal, slots, guard, commits, .. } = *self;
-        slots != Slots::Yes && *self == Self { setup, wal, slots, guard, commits, ..Self::default() }
+        slots != Slots::Yes && *self == Self { setup, wal, slots, guard, commits, ..Self::default().without_sync() }
     }
 
     /// Whether the agent is no superuser.
@@ -249,14 +249,14 @@ mod tests {
     #[test]
     fn the_plain_profile_can_be_had() {
         assert_eq!(Profile::default().clash(), None);
-        assert!(!Profile::default().is_synchronous());
+        assert!(Profile::default().is_synchronous() && !Profile::default().without_sync().is_synchronous());
     }
 
     #[test]
     fn only_this_agent_has_a_neighbour() {
         let neighbour = Profile { neighbour: Neighbour::Yes, ..Profile::default() };
         assert_eq!(neighbour.clash(), None);
-        assert!(Profile::default().is_for_any_agent() && !neighbour.is_for_any_agent());
+        assert!(Profile::default().without_sync().is_for_any_agent() && !neighbour.without_sync().is_for_any_agent());
     }
 
     #[test]

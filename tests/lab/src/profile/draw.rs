@@ -3,7 +3,7 @@
 
 use clap::ValueEnum;
 
-use super::{Archive, Cascade, Profile, Repository, Slots};
+use super::{Archive, Cascade, Commits, Profile, Repository, Slots, SyncMode};
 use crate::campaign::dice::{Dice, Purpose};
 
 impl Profile {
@@ -18,7 +18,13 @@ impl Profile {
         };
         let later = Self { neighbour: choice(&mut dice), setup: choice(&mut dice), ..profile };
         let profile = if later.clash().is_none() { later } else { profile };
-        profile.with_repository(&mut dice)
+        profile.with_repository(&mut dice).with_sync(&mut dice)
+    }
+
+    /// `sync=on` for three seeds in four, unless the user has a setting of their own or something else is in the way.
+    fn with_sync(self, dice: &mut Dice) -> Self {
+        let on = Self { sync: SyncMode::On, ..self };
+        if dice.below(4) > 0 && self.commits == Commits::Alone && on.clash().is_none() { on } else { self }
     }
 
     /// The plain one, with an archive for two seeds in three.
@@ -49,7 +55,7 @@ fn drawn(dice: &mut Dice) -> Profile {
         delay: choice(dice),
         cascade: choice(dice),
         constraint: choice(dice),
-        ..Profile::default()
+        ..Profile::default().without_sync()
     };
     // These would hardly ever be drawn if they had to wait for a draw without slots.
     let excludes_slots = profile.has_role_of_its_own() || profile.cascade == Cascade::Last;

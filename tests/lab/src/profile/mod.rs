@@ -6,7 +6,7 @@
 //! | `choices` | what there is to choose, and which choices do not go together |
 //! | `draw` | a profile drawn by a seed |
 //! | `repository` | the kinds of archive |
-//! | `sync` | the agent's own synchronous commits, which are asked for and never drawn |
+//! | `sync` | the agent's own synchronous commits |
 //! | `text` | how a profile is written: `slots=yes,rejoin=clone` |
 //! | `settings` | what a profile means for PostgreSQL, the agent and the cluster |
 

@@ -123,10 +123,10 @@ mod tests {
     }
 
     #[test]
-    fn the_plain_profile_sets_nothing() {
+    fn the_plain_profile_sets_only_what_create_does() {
         assert!(lines("plain", "a").is_empty());
-        assert!(lines("defaults", "a").is_empty());
-        assert!(Profile::default().parameters("/d", "/c").is_empty());
+        assert_eq!(lines("defaults", "a"), [QUICK_RETRY]);
+        assert_eq!(Profile::default().parameters("/d", "/c"), ["sync=on"]);
     }
 
     #[test]
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn debians_layout_is_told_to_the_agent_in_two_ways() {
         let told = |text: &str| text.parse::<Profile>().unwrap().parameters("/data", "/etc/pg");
-        assert_eq!(told("layout=debian"), ["start_opts=-c config_file=/etc/pg/postgresql.conf"]);
-        assert_eq!(told("layout=debian-by-datadir"), ["datadir=/data"]);
+        assert_eq!(told("layout=debian"), ["start_opts=-c config_file=/etc/pg/postgresql.conf", "sync=on"]);
+        assert_eq!(told("layout=debian-by-datadir"), ["datadir=/data", "sync=on"]);
     }
 }

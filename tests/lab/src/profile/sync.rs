@@ -1,4 +1,4 @@
-//! The agent's own synchronous commits. They are asked for and never drawn, so a seed means the same without them.
+//! The agent's own synchronous commits.
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
@@ -6,16 +6,17 @@ use serde::{Deserialize, Serialize};
 use super::text::word;
 use super::{Cascade, Constraint, Delay, Follow, Nodes, Profile, Role};
 
-/// After a promotion the first commit waits until a standby has connected again, which it tries every 5 s by default.
-pub(crate) const QUICK_RETRY: &str = "wal_retrieve_retry_interval = '500ms'";
+/// After a promotion the first commit waits until a standby has connected again. By default that notices its dead
+/// connection after 10 s, and tries every 5 s.
+pub(crate) const QUICK_RETRY: &str = "wal_retrieve_retry_interval = '500ms'\nwal_receiver_status_interval = '1s'";
 
 /// The agent's `sync`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum SyncMode {
     #[default]
-    Off,
     On,
+    Off,
     Strict,
 }
 
@@ -44,6 +45,11 @@ pub(crate) enum SyncMethod {
 }
 
 impl Profile {
+    /// The same with `sync=off`, which is also all that another agent knows.
+    pub(crate) fn without_sync(self) -> Self {
+        Self { sync: SyncMode::Off, ..self }
+    }
+
     /// Whether the agent manages synchronous commits.
     pub(crate) fn has_sync(&self) -> bool {
         self.sync != SyncMode::Off
@@ -98,13 +104,21 @@ impl Profile {
         table.into_iter().find_map(|(is_so, reason)| is_so.then_some(reason))
     }
 
-    pub(super) fn sync_parameters(&self) -> Vec<String> {
-        let all = [
-            format!("sync={}", word(self.sync)),
-            format!("sync_standbys={}", word(self.sync_standbys)),
-            format!("sync_method={}", word(self.sync_method)),
-        ];
-        all.into_iter().filter(|_| self.has_sync()).collect()
+    /// As `create` writes them: `sync` always, and the others unless they have their default.
+    pub(crate) fn sync_parameters(&self) -> Vec<String> {
+        let mut parameters = vec![format!("sync={}", word(self.sync))];
+        if self.sync_standbys != SyncStandbys::One {
+            parameters.push(format!("sync_standbys={}", word(self.sync_standbys)));
+        }
+        if self.sync_method != SyncMethod::Any {
+            parameters.push(format!("sync_method={}", word(self.sync_method)));
+        }
+        parameters
+    }
+
+    /// For the scripts in `pcs-examples`.
+    pub(crate) fn sync_variable(&self) -> String {
+        format!("SYNC={}", word(self.sync))
     }
 
     fn has_odd_standby(&self) -> bool {
@@ -125,7 +139,7 @@ mod tests {
     fn the_agent_is_told_and_the_server_gets_no_names() {
         let profile: Profile = "sync=strict,sync_standbys=2".parse().unwrap();
         assert_eq!(profile.to_string(), "sync=strict,sync_standbys=2");
-        assert_eq!(profile.parameters("/d", "/c"), ["sync=strict", "sync_standbys=2", "sync_method=any"]);
+        assert_eq!(profile.parameters("/d", "/c"), ["sync=strict", "sync_standbys=2"]);
         assert!(profile.lines(&["a", "b", "c"], "a").is_empty());
         assert_eq!(profile.with_defaults().lines(&["a", "b", "c"], "a"), [QUICK_RETRY]);
         assert!(profile.is_synchronous() && !profile.is_for_any_agent());
@@ -134,7 +148,7 @@ mod tests {
     #[test]
     fn what_does_not_go_with_sync_says_why() {
         for (text, reason) in [
-            ("sync_method=first", "need sync"),
+            ("sync=off,sync_method=first", "need sync"),
             ("sync=on,role=monitor,slots=off", "ALTER SYSTEM"),
             ("sync=on,sync_standbys=3", "too few"),
             ("sync=on,nodes=two,delay=last", "too few"),
@@ -152,11 +166,5 @@ mod tests {
             let profile = Profile { nodes, sync: SyncMode::On, sync_standbys, ..Profile::draw(seed) };
             assert_eq!(profile.fitted_to_sync().clash(), None, "seed {seed}: {profile}");
         }
-    }
-
-    #[test]
-    fn a_profile_that_was_kept_before_there_was_sync_has_none() {
-        let kept: Profile = serde_json::from_str(r#"{"nodes":"five","commits":"any"}"#).unwrap();
-        assert_eq!(kept.to_string(), "nodes=five,commits=any");
     }
 }

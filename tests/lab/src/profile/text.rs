@@ -12,7 +12,7 @@ const NAMED: [(&str, &str); 6] = [
     ("plain", ""),
     ("defaults", "setup=by-hand,slots=off"),
     ("debian", "layout=debian,guard=hints"),
-    ("careful", "commits=any,rejoin=clone,wal=much"),
+    ("careful", "commits=any,rejoin=clone,wal=much,sync=off"),
     ("two-nodes", "nodes=two"),
     ("second-site", "delay=last,constraint=rule,archive=primary"),
 ];

@@ -6,6 +6,7 @@ mod advice_report;
 mod agent_killed;
 mod ansible;
 mod applications;
+mod asynchronous;
 mod best_may_not_be_promoted;
 mod clone_interrupted_by_power_loss;
 mod cloud_address;
@@ -215,22 +216,20 @@ const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last nine share one cluster.
+/// What `--short` runs, in this order: the promises of the README. The first 25 share one cluster, and the next three one with `sync=off`.
 /// Two labs take them in turns, so that one of them gets both scenarios of two sites.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_what_create_makes",
     "pgbouncer_switchover",
     "drain_and_return",
-    "return_by_rewind",
+    "switchover_and_back_by_command",
     "switchover_by_command",
     "two_drills_at_once",
     "sigkill_of_the_primarys_processes",
     "sigstop_of_the_primarys_postmaster",
     "sigkill_of_a_standbys_processes",
     "settings_mistakes",
-    "accept_loss_of_a_stopped_node",
-    "broken_nobody_may_be_promoted",
     "power_loss_while_a_standby_is_behind",
     "best_node_is_banned",
     "primarys_node_cut_from_the_network",
@@ -239,13 +238,15 @@ const SHORT: &[&str] = &[
     "power_cut_loses_what_was_not_flushed",
     "both_standbys_nodes_lost",
     "cold_start_after_power_loss_of_all",
-    "switchover_and_back_by_command",
     "sync_strict_waits",
     "sync_failover_without_cib_write",
     "sync_degraded_primary_lost",
     "sync_saved_configuration_pushed",
     "libpq_client_does_not_hang",
     "restore_everything",
+    "return_by_rewind",
+    "accept_loss_of_a_stopped_node",
+    "broken_nobody_may_be_promoted",
     "doctor_accepts_the_example",
     "sites_swap",
     "sbd_primary_cut_off",
@@ -736,6 +737,12 @@ pub(crate) const ALL: &[Scenario] = &[
         ..scenario("upgrade_with_a_backlog", operator::archive::across_an_upgrade)
     },
     Scenario { upgrades: true, fresh: true, ..scenario("sync_upgrade", sync::versions::upgrade) },
+    Scenario { upgrades: true, fresh: true, ..scenario("sync_default_upgrade", sync::new_default::upgrade) },
+    Scenario {
+        upgrades: true,
+        fresh: true,
+        ..scenario("sync_default_upgrade_with_own_setting", sync::new_default::upgrade_with_own_setting)
+    },
     Scenario {
         upgrades: true,
         fresh: true,

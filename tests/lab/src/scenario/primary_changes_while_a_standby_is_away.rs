@@ -14,7 +14,6 @@ const MEGABYTES: u64 = 160;
 /// The old primary is rewound with all WAL that the new one holds.
 const RETURN_LIMIT: Duration = Duration::from_secs(240);
 
-/// Asynchronous: of the old primary's last rows nothing is demanded, and it may have to be rewound.
 pub(super) fn failover_while_a_standby_is_away_keeps_its_wal(lab: &Lab) -> Verdict {
     let report = tell(lab, |old, new| {
         lab.power_off(old)?;

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use clap::Args;
 
+use super::asynchronous::ASYNCHRONOUS;
 use super::journal::{self, Entry};
 use super::shard::Shard;
 use super::{ALL, REPETITIONS, SHORT, Scenario, Version};
@@ -107,7 +108,12 @@ pub(crate) fn list(choice: &Choice) -> Result<()> {
 fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
     match names {
         [] if short => SHORT.iter().copied().map(find).collect(),
-        [] => Ok(ALL.to_vec()),
+        [] => {
+            // Each change between the two kinds builds a new cluster.
+            let mut all = ALL.to_vec();
+            all.sort_by_key(|scenario| ASYNCHRONOUS.contains(&scenario.name));
+            Ok(all)
+        }
         names => names.iter().map(|name| find(name)).collect(),
     }
 }
@@ -166,6 +172,9 @@ fn prepare(scenario: &Scenario, wish: &Wish, released: Option<&Path>, left: Left
     if scenario.defaults {
         wish.profile = wish.profile.with_defaults();
     }
+    if ASYNCHRONOUS.contains(&scenario.name) {
+        wish.profile = wish.profile.without_sync();
+    }
     wish.checksums = scenario.checksums;
     wish.clocks = scenario.clocks;
     wish.systemd |= scenario.systemd;
@@ -212,6 +221,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    #[test]
+    fn the_asynchronous_scenarios_exist() {
+        assert_eq!(Vec::from_iter(ASYNCHRONOUS.iter().filter(|name| !exists(name))), [&""; 0]);
+    }
 
     #[test]
     fn the_table_of_promises_names_exactly_the_short_scenarios() {

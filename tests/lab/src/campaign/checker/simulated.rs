@@ -62,7 +62,7 @@ fn campaign(seed: u64) -> Campaign {
     let rounds = draw(seed, 3).take(12).enumerate();
     let rounds = rounds.map(|(number, faults)| world.round(number, faults)).collect();
     let nodes = NODES.map(str::to_owned).to_vec();
-    let (profile, run) = Default::default();
+    let (profile, run) = (crate::profile::Profile::default().without_sync(), Default::default());
     Campaign { seed, agent: "simulated".to_owned(), nodes, synchronous: false, profile, run, rounds }
 }
 

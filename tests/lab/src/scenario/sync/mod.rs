@@ -4,6 +4,7 @@ pub(super) mod cost;
 pub(super) mod five_nodes;
 pub(super) mod interrupted;
 pub(super) mod meddling;
+pub(super) mod new_default;
 pub(super) mod operating;
 pub(super) mod primary_lost;
 pub(super) mod replaced;
