@@ -12,9 +12,9 @@ pgbaton:
     # The package, on the machine that runs Ansible.
     pgbaton_package: "{{ lookup('ansible.builtin.fileglob', 'resource-agents-pgbaton_*.deb') }}"
 
-    # The options of `pgbaton node prepare` on the first node, and of `pgbaton create`.
+    # The options of `pgbaton node prepare` on the first node, and of `pgbaton create`, which makes commits synchronous.
     pgbaton_prepare_options: [--address, 192.0.2.100]
-    pgbaton_create_options: [--sync, "on", --fence, fence_ipmilan, "ip=%n-ipmi", username=admin, lanplus=1]
+    pgbaton_create_options: [--fence, fence_ipmilan, "ip=%n-ipmi", username=admin, lanplus=1]
 
     # Ansible Vault can have these instead.
     pgbaton_cluster_password: "{{ lookup('ansible.builtin.env', 'PGBATON_CLUSTER_PASSWORD') }}"

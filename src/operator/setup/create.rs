@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::copy_command::CopyCommand;
+use super::commits::{self, Mode};
 use super::fencing::{Circumstances, Fence, NewDevices};
 use super::foundation::{Equipment, Foundation, Foundations};
 use super::links::Links;
@@ -27,10 +27,10 @@ use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::listening;
+use crate::policy::setup::commits::Commits;
 use crate::policy::setup::configuration::FOR_SEVERAL_HOSTS;
-use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
-use crate::types::{Conninfo, NodeName, listed};
+use crate::types::{Conninfo, NodeName, SyncMode, listed};
 
 const NEXT: &str = "Next: pgbaton hba add to admit them, and on every node: pgbaton doctor";
 
@@ -48,13 +48,13 @@ pub struct Arguments {
     fence: Fence,
     #[command(flatten)]
     foundations: Box<Foundations>,
-    /// Synchronous commits
-    #[arg(long, value_name = "MODE", default_value = "off", value_parser = ["off", "on", "strict"])]
-    sync: String,
+    /// Synchronous commits [default: on, or strict if the server's commits are]
+    #[arg(long, value_name = "MODE")]
+    sync: Option<Mode>,
     /// Make this one of two sites; the other has this address
     #[arg(long, value_name = "IP")]
     other_site: Option<IpAddr>,
-    /// Accept that unlogged tables lose their rows
+    /// Accept that unlogged tables lose their rows; sets unlogged=discard
     #[arg(long)]
     empty_unlogged: bool,
     /// A new cluster's name [default: pgcluster, or pg-NODE with --qdevice]
@@ -96,6 +96,7 @@ struct Plan<'a> {
     database: Addition,
     /// Whether the first node's server goes on running.
     adopts: bool,
+    mode: SyncMode,
 }
 
 pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outcome {
@@ -121,13 +122,14 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         let all = [&members[..], &new_among(nodes, &members)].concat();
         let foundation = &arguments.foundations.check(runner, &all, arguments.fence.is_given())?;
         let cib = existing::running_cluster(runner, &arguments.tool, &first.name, foundation)?;
-        let is_paused = match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
+        let (is_paused, mode) = match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
             Some(cib) => {
                 go_on(runner, options, arguments, (cib, &resource), first)?;
                 if !foundation.is_empty() {
                     add_fencing(runner, arguments, cib, &first.name, foundation)?;
                 }
-                let mut is_paused = cib.definition(&resource).is_some_and(|it| takeover::is_unfinished(&it));
+                let definition = cib.definition(&resource).unwrap_or_default();
+                let mut is_paused = takeover::is_unfinished(&definition);
                 // After a reboot there is no server to adopt, and its unit is masked.
                 if is_paused && !first.server.runs() {
                     Manager::check_absent(&first.server)?;
@@ -135,18 +137,18 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
                     is_paused = false;
                 }
                 standbys::await_server(runner, options, &first.name, arguments.wait)?;
-                is_paused
+                (is_paused, commits::written(&definition))
             }
             None => {
                 let plan = Plan::check(runner, arguments, &resource, (first, foundation), cib)?;
-                let adopts = plan.adopts;
+                let planned = (plan.adopts, plan.mode);
                 plan.carry_out(runner, &resource)?;
-                adopts
+                planned
             }
         };
         if is_paused {
             Manager::check_absent(&first.server)?;
-            takeover::finish(runner, options, &first.server, &first.name, &first.streaming(nodes)?)?;
+            takeover::finish(runner, options, &first.server, mode, &first.name, &first.streaming(nodes)?)?;
         }
         let awaited: Vec<_> = nodes.iter().filter(|node| first.follows || **node != first.name).cloned().collect();
         standbys::admit(runner, options, &format!("{resource}-clone"), (&awaited, first.follows), arguments.wait)?;
@@ -268,7 +270,7 @@ fn go_on(
 ) -> Result<(), Error> {
     let definition = cib.definition(resource).unwrap_or_default();
     let value = |name: &str| definition.values.get(name).map(String::as_str).filter(|it| !it.is_empty());
-    let (sync, members) = (value("sync").unwrap_or("off"), stack::configured()?);
+    let members = stack::configured()?;
     if definition.parameters().data_directory() != first.server.paths.data {
         return Err(refused(format!(
             "{resource} exists with another data directory; give the new resource a name with -r"
@@ -277,9 +279,10 @@ fn go_on(
     if let Some(node) = arguments.nodes.iter().find(|node| !members.contains(node)) {
         return Err(refused(format!("{resource} exists without {node}; use pgbaton node add")));
     }
-    if sync != arguments.sync {
+    if arguments.sync.is_some_and(|asked| Some(commits::word(asked.into())) != value("sync")) {
+        let present = value("sync").map_or("without sync".to_owned(), |sync| format!("with sync={sync}"));
         return Err(refused(format!(
-            "{resource} exists with sync={sync}; give that, or see pgbaton-sync(7) to change it"
+            "{resource} exists {present}; leave out --sync, or see pgbaton-sync(7) to change it"
         )));
     }
     match (first.layout, value("other_site")) {
@@ -295,24 +298,27 @@ fn go_on(
 
 fn parameters(
     first: &First,
-    (Arguments { sync, nodes, .. }, has_standbys): (&Arguments, bool),
+    arguments: &Arguments,
+    commits: Commits,
+    has_standbys: bool,
     Shared { mut settings, hba }: Shared,
 ) -> Result<Vec<(&'static str, String)>, Error> {
     let First { server, layout, .. } = first;
     // Adopted standbys name the primary, since the address does not exist yet.
     let needs_name = has_standbys || !first.listens_at_address()?;
     let follow = if needs_name && matches!(layout, Layout::Address(_)) { "promoted" } else { "" };
-    let count = if has_standbys { takeover::synchronous_standbys(server)?.min(nodes.len() - 1).max(1) } else { 1 };
     // Without an address to lose, a server that restarts by itself would show commits that no standby has.
-    if sync != "off" && (needs_name || !matches!(layout, Layout::Address(_))) {
+    if commits.mode != SyncMode::Off && (needs_name || !matches!(layout, Layout::Address(_))) {
         settings.set("restart_after_crash=off").map_err(refused)?;
     }
     let (host, port) = server.socket();
     let others = [
         ("pghost", host, SOCKETS),
         ("pgport", port.to_string(), "5432"),
-        ("sync", sync.to_owned(), "off"),
-        ("sync_standbys", count.to_string(), "1"),
+        // Always written: what an unset one means depends on the server, and on the release.
+        ("sync", commits::word(commits.mode).to_owned(), ""),
+        ("sync_standbys", commits.standbys.to_string(), "1"),
+        ("unlogged", if arguments.empty_unlogged { "discard" } else { "keep" }.to_owned(), "keep"),
         ("follow", follow.to_owned(), ""),
         ("settings", settings.stored(""), ""),
         ("hba", hba, ""),
@@ -335,38 +341,16 @@ fn validate(here: &NodeName, parameters: &[(&str, String)]) -> Result<(), Error>
 fn check_database(First { server, follows, .. }: &First, arguments: &Arguments) -> Result<(), Error> {
     const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2";
     const UNLOGGED: &str = "SELECT min(oid::regclass::text) FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'";
-    if arguments.sync == "off" && !server.query("SHOW synchronous_standby_names")?.is_empty() {
-        return Err(refused("synchronous_standby_names is set, and may name none of the nodes; give --sync on"));
-    }
     for database in server.query(DATABASES)?.lines().filter(|_| !arguments.empty_unlogged && !follows) {
         let table = server.query_in(database, UNLOGGED)?;
         if !table.is_empty() {
             return Err(refused(format!(
-                "every start by Pacemaker empties unlogged tables, such as {table} in {database}; use ALTER TABLE ... \
+                "no other node gets the rows of unlogged tables, such as {table} in {database}; use ALTER TABLE ... \
                  SET LOGGED, or give --empty-unlogged"
             )));
         }
     }
     Ok(())
-}
-
-fn check_copy(First { server, name, conninfo, .. }: &First, node: &NodeName) -> Result<(), Error> {
-    let (finished, copying) = (joining_slot(node), copying_slot(node));
-    let sql = format!(
-        "SELECT slot_name = '{finished}' AND NOT active FROM pg_replication_slots \
-         WHERE slot_name IN ('{finished}', '{copying}') AND wal_status <> 'lost'"
-    );
-    match server.query(&sql)?.as_str() {
-        "t" => Ok(()),
-        "" => {
-            let command = CopyCommand::new(name.as_str(), server.socket().1, conninfo.get("user"));
-            let command = command.for_node(node, Some(&server.owner));
-            Err(refused(format!("{node} has no copy, or one that is too old; there: {command}")))
-        }
-        _ => {
-            Err(refused(format!("{node} has not finished its copy; wait for pgbaton node prepare there, or repeat it")))
-        }
-    }
 }
 
 impl<'a> Plan<'a> {
@@ -402,10 +386,11 @@ impl<'a> Plan<'a> {
         // A site's primary needs the ticket, and its leader another upstream.
         let adopts =
             server.runs() && (has_standbys || server.paths.has_user_data()) && !matches!(layout, Layout::Site(..));
-        let parameters = parameters(first, (arguments, has_standbys), shared)?;
+        let commits = commits::check(runner, server, arguments.sync, nodes, &all)?;
+        let parameters = parameters(first, arguments, commits, has_standbys, shared)?;
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
-            others().try_for_each(|node| check_copy(first, node))?;
+            others().try_for_each(|node| standbys::check_copy(server, here, &first.conninfo, node))?;
             check_database(first, arguments)?;
         }
         validate(here, &parameters)?;
@@ -418,12 +403,12 @@ impl<'a> Plan<'a> {
         database.constraints.extend(others().map(|node| joining_ban(&format!("{resource}-clone"), node)));
         database.check_ids(&cib)?;
         if adopts {
-            takeover::confirm_copies(runner, server, first.streaming(nodes)?.len())?;
+            takeover::confirm_copies(runner, server, commits, first.streaming(nodes)?.len())?;
             database.resources[0] = takeover::paused(&database.resources[0], resource);
         } else if server.paths.has_user_data() && !follows {
             runner.confirm("Stop the server, for Pacemaker to start it? Its clients lose their connections.")?;
         }
-        Ok(Plan { arguments, first, foundation, cib, members, stack, devices, database, adopts })
+        Ok(Plan { arguments, first, foundation, cib, members, stack, devices, database, adopts, mode: commits.mode })
     }
 
     fn carry_out(mut self, runner: &Runner, resource: &str) -> Result<(), Error> {

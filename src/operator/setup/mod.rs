@@ -5,6 +5,7 @@
 
 mod add;
 mod adoption;
+mod commits;
 mod copy;
 mod copy_command;
 pub(super) mod create;

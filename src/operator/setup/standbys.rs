@@ -2,25 +2,47 @@
 
 use std::time::Duration;
 
+use super::copy_command::CopyCommand;
 use super::resources::{self, joining_ban};
 use super::runner::{Runner, soon};
+use super::server::Server;
 use crate::operator::context::Context;
 use crate::operator::course;
-use crate::operator::error::{Error, Exit};
+use crate::operator::error::{Error, Exit, refused};
 use crate::operator::options::Options;
 use crate::operator::output::Output;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
-use crate::policy::setup::configuration::joining_slot;
+use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::survey::overview::{Way, ask_by};
 use crate::sys::{Deadline, Pace};
-use crate::types::{NodeName, Role, listed, quoted, size};
+use crate::types::{Conninfo, NodeName, Role, listed, quoted, size};
 
 /// A standby that lacks no more has caught up, as for synchronous commits.
 const CLOSE: u64 = 16 << 20;
 
 pub(super) fn look(options: &Options) -> Result<Overview, Error> {
     Context::to_look(options, options.deadline(5))?.running()?.overview(options.deadline(5))
+}
+
+/// Refuses a node without a finished copy of `server`, the one on the node `first`.
+pub(super) fn check_copy(server: &Server, first: &NodeName, conninfo: &Conninfo, node: &NodeName) -> Result<(), Error> {
+    let (finished, copying) = (joining_slot(node), copying_slot(node));
+    let sql = format!(
+        "SELECT slot_name = '{finished}' AND NOT active FROM pg_replication_slots \
+         WHERE slot_name IN ('{finished}', '{copying}') AND wal_status <> 'lost'"
+    );
+    match server.query(&sql)?.as_str() {
+        "t" => Ok(()),
+        "" => {
+            let command = CopyCommand::new(first.as_str(), server.socket().1, conninfo.get("user"));
+            let command = command.for_node(node, Some(&server.owner));
+            Err(refused(format!("{node} has no copy, or one that is too old; there: {command}")))
+        }
+        _ => {
+            Err(refused(format!("{node} has not finished its copy; wait for pgbaton node prepare there, or repeat it")))
+        }
+    }
 }
 
 /// Waits for each node to catch up, and then lifts its ban and drops the slot of its copy. At a standby site

@@ -17,7 +17,8 @@ use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::{Definition, Pause};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::outlook::interruption;
-use crate::types::{NodeName, Score, StandbyNames, SyncMethod, quoted};
+use crate::policy::setup::commits::Commits;
+use crate::types::{NodeName, Score, StandbyNames, SyncMethod, SyncMode, quoted};
 
 /// By this a second run knows its pause.
 const BY: &str = "pgbaton create, which adopts the servers; repeat it";
@@ -36,19 +37,27 @@ pub(super) fn streaming(server: &Server, role: &str, nodes: &[NodeName]) -> Resu
 }
 
 /// How many standbys commits wait for.
-pub(super) fn synchronous_standbys(server: &Server) -> Result<usize, Error> {
+fn synchronous_standbys(server: &Server) -> Result<usize, Error> {
     Ok(OwnSetting::parse(&server.query("SHOW synchronous_standby_names")?).map_or(0, |setting| setting.count))
 }
 
 /// The agent keeps only synchronous standbys that are nodes.
-pub(super) fn confirm_copies(runner: &Runner, server: &Server, streaming: usize) -> Result<(), Error> {
+pub(super) fn confirm_copies(
+    runner: &Runner,
+    server: &Server,
+    commits: Commits,
+    streaming: usize,
+) -> Result<(), Error> {
     let count = synchronous_standbys(server)?;
     if count <= streaming {
         return Ok(());
     }
-    runner.confirm(&format!(
-        "Commits wait for more standbys ({count}) than nodes stream ({streaming}). Let them go on with fewer copies?"
-    ))
+    let question = match commits.mode {
+        SyncMode::Off => return Ok(()),
+        SyncMode::On => "Let them go on with fewer copies?".to_owned(),
+        SyncMode::Strict => format!("Have them wait until {} nodes do?", commits.standbys),
+    };
+    runner.confirm(&format!("Commits wait for more standbys ({count}) than nodes stream ({streaming}). {question}"))
 }
 
 pub(super) fn paused(clone: &Element, resource: &str) -> Element {
@@ -65,6 +74,7 @@ pub(super) fn finish(
     runner: &Runner,
     options: &Options,
     server: &Server,
+    mode: SyncMode,
     primary: &NodeName,
     standbys: &[NodeName],
 ) -> Result<(), Error> {
@@ -77,7 +87,12 @@ pub(super) fn finish(
     })?;
     runner.wait("Pacemaker would leave them as they are", LIMIT / 4, || Ok(disturbance(&look(options)?)))?;
     let before = synchronous_standbys(server)?;
-    let count = before.min(standbys.len());
+    let count = match mode {
+        SyncMode::Off => 0,
+        // The setting stays until the agent replaces it by one that waits as well.
+        SyncMode::Strict if before > standbys.len() => 0,
+        SyncMode::On | SyncMode::Strict => before.min(standbys.len()),
+    };
     runner.in_one_piece(|| {
         // The agent keeps the standbys of a setting that is its own. Otherwise it begins with none.
         if count > 0 {
@@ -85,7 +100,7 @@ pub(super) fn finish(
             runner.apply("hand synchronous_standby_names over", &names.to_string(), || {
                 sync::set(&server.instance, &names, soon()).map_err(|error| error.to_string())
             })?;
-        } else if before > 0 {
+        } else if before > 0 && mode == SyncMode::On {
             runner.warn("commits wait for standbys that are no nodes; they go on without them, until the nodes stream");
         }
         end_pause(runner, resource)

@@ -49,16 +49,14 @@ const OF_POSTGRESQL: [(&str, &str); 6] = [
 ];
 
 /// The same by a key of the shared configuration.
-const OF_CLUSTER: [(&str, &str); 5] = [
-    ("synchronous_mode", "give create --sync on"),
-    ("synchronous_mode_strict", "give create --sync strict"),
+const OF_CLUSTER: [(&str, &str); 3] = [
     ("maximum_lag_on_failover", "set the parameter maxlag"),
     ("check_timeline", "every election does that"),
     ("standby_cluster", "see pgbaton-sites(7)"),
 ];
 
 /// YAML 1.1, which Patroni reads, has more words for false than YAML 1.2.
-fn is_set(value: &Value) -> bool {
+pub(super) fn is_set(value: &Value) -> bool {
     match value {
         Value::Null => false,
         Value::Bool(is_on) => *is_on,
@@ -94,6 +92,9 @@ impl Patroni {
             vec![Duty::taken_over("Patroni's settings stay in effect, until pgbaton settings overrides them")];
         if self.restore_command().is_some() {
             duties.push(Duty::taken_over("restore_command is set on every node, the primary too"));
+        }
+        if is_set(&self.shared["synchronous_mode"]) {
+            duties.push(Duty::taken_over("create turns Patroni's synchronous_mode into the parameter sync"));
         }
         for name in self.postgresql("recovery_conf").as_object().into_iter().flat_map(|it| it.keys()) {
             if name != "restore_command" {
@@ -197,7 +198,7 @@ mod tests {
             (json!({"tags": {"datacenter": "east"}}), json!({}), "datacenter no longer applies"),
             (json!({"postgresql": {"callbacks": {"on_start": "/bin/x"}}}), json!({}), "Pacemaker alert"),
             (json!({}), json!({"postgresql": {"recovery_conf": {"archive_cleanup_command": "x"}}}), "archive_cleanup"),
-            (json!({}), json!({"synchronous_mode": "quorum"}), "--sync on"),
+            (json!({}), json!({"synchronous_mode": "quorum", "maximum_lag_on_failover": 1}), "maxlag"),
         ] {
             let texts = left(local, shared);
             assert!(texts.len() == 1 && texts[0].contains(words), "{words}: {texts:?}");

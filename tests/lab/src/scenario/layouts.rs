@@ -120,7 +120,7 @@ pub(super) fn without_an_address(lab: &Lab) -> Verdict {
     lab.expect("srv1", "pgbaton switchover --to srv2 --yes", &[0])?;
     lab.wait_for_full_strength()?;
     order(lab, "srv3", "srv1,srv2,srv3")?;
-    says(lab, "srv1", &format!("pgbaton create srv1 srv2 srv3 --sync on {FENCE}"), 0, &["host=srv1,srv2,srv3"])?;
+    says(lab, "srv1", &format!("pgbaton create srv1 srv2 srv3 {FENCE}"), 0, &["host=srv1,srv2,srv3"])?;
     lab.power_off("srv2")?;
     lab.wait_for_another_primary("srv2")?;
     lab.wait_for_full_strength()?;

@@ -181,9 +181,9 @@ pub(super) fn of_plain_servers(lab: &Lab) -> Verdict {
         let (prepare, _) = steps.rsplit_once("\n\n").unwrap_or_default();
         type_in(lab, prepare, "")?;
         let create = format!("pgbaton create srv1 srv2 srv3 {FENCE}");
-        says(lab, "srv1", &create, 107, &["give --sync on"])?;
-        kill_at(lab, "srv1", &format!("{create} --sync on"), "the score of a primary")?;
-        says(lab, "srv1", &format!("{create} --sync on"), 0, &["The cluster runs"])
+        kill_at(lab, "srv1", &create, "the score of a primary")?;
+        says(lab, "srv1", &format!("{create} --sync on"), 107, &["exists with sync=strict"])?;
+        says(lab, "srv1", &create, 0, &["The cluster runs"])
     })?;
     says(lab, "srv3", "pgbaton switchover --to srv2 --yes", 0, &[])?;
     lab.assert_no_failures()
@@ -220,6 +220,7 @@ pub(super) fn from_patroni(lab: &Lab) -> Verdict {
         type_in(lab, &pause, "")?;
         type_in(lab, &steps, "")
     })?;
+    says(lab, "srv1", "crm_resource -r pgsql -g sync | grep -x on", 0, &[])?;
     live_on(lab)
 }
 

@@ -98,7 +98,7 @@ pub(super) fn in_prepare_and_create(lab: &Lab) -> Verdict {
     cut_at_every_step(lab, here, "pgbaton node prepare --address 192.0.2.100", never)?;
     wait::until("the server", LIMIT, || lab.sql(here, "create table orders as select 1 as n").map(Seen::Yes))?;
     cut_at_every_step(lab, "srv2", "pgbaton node prepare --from srv1", never)?;
-    cut_at_every_step(lab, here, &format!("pgbaton create srv1 srv2 --sync on {FENCE} --yes"), never)?;
+    cut_at_every_step(lab, here, &format!("pgbaton create srv1 srv2 {FENCE} --yes"), never)?;
     lab.wait_for_full_strength_within(LIMIT)?;
     lab.wait_until_all_in_sync(Rule::Any(1))?;
     lab.clean_up_failures()?;

@@ -183,7 +183,7 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
     everywhere(&only(lab, &["srv1"]), USED_SERVER)?;
     form_a_cluster_by_hand(&only(lab, &FIVE[..2]))?;
 
-    let (first, all) = ("pgbaton node prepare --address", "pgbaton create srv1 srv2 srv3 --sync on --yes");
+    let (first, all) = ("pgbaton node prepare --address", "pgbaton create srv1 srv2 srv3 --yes");
     says(lab, "srv1", all, 107, &["not prepared"])?;
     says(
         lab,

@@ -19,7 +19,7 @@ const HAS_DELAY: &str = "pcs stonith config | grep pcmk_delay_max";
 pub(super) fn without_a_device(all: &Lab) -> Verdict {
     let [_, without_delay, _] = examples(PAGE, "Growing to three")?;
     prepare(&only(all, TWO), "pcs")?;
-    says(all, "srv1", &format!("pgbaton create srv1 srv2 --sync on {FENCE}"), 0, &[])?;
+    says(all, "srv1", &format!("pgbaton create srv1 srv2 {FENCE}"), 0, &[])?;
     says(all, "srv1", HAS_DELAY, 0, &[])?;
     live_and_grow(all, "pcs", without_delay)?;
     says(all, "srv1", HAS_DELAY, 1, &[])

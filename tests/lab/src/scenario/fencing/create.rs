@@ -75,7 +75,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
 pub(crate) fn with_a_shared_disk(lab: &Lab) -> Verdict {
     let ([create], [disk, used, _]) = (examples(PAGE, "Shared disks")?, SHARED_DISKS);
     prepare(lab, "pcs")?;
-    let with = |options: &str| format!("pgbaton create srv1 srv2 --sync on --sbd {options}");
+    let with = |options: &str| format!("pgbaton create srv1 srv2 --sbd {options}");
     says(lab, "srv1", &with(disk), 107, &["sbd is not installed"])?;
     everywhere(lab, "apt-get install -y sbd")?;
     says(lab, "srv1", &with("watchdog"), 107, &["add --qdevice"])?;
@@ -140,7 +140,7 @@ pub(crate) fn with_a_disk_and_a_quorum_device(all: &Lab) -> Verdict {
 pub(crate) fn with_two_levels(lab: &Lab) -> Verdict {
     let [create] = examples(PAGE, "Two levels")?;
     prepare(lab, "pcs")?;
-    says(lab, "srv1", &format!("pgbaton create srv1 srv2 srv3 --sync on {FENCE}"), 0, &[])?;
+    says(lab, "srv1", &format!("pgbaton create srv1 srv2 srv3 {FENCE}"), 0, &[])?;
     everywhere(lab, "apt-get install -y sbd")?;
     let (_, line) = create.split_once('\n').unwrap_or_default();
     says(lab, "srv1", &format!("{line} >/run/told"), 107, &["run the commands above"])?;
@@ -170,7 +170,7 @@ pub(crate) fn with_crmsh(all: &Lab) -> Verdict {
     everywhere(all, &format!("rm /usr/sbin/pcs\n{SSH}"))?;
     everywhere(&only(all, &["witness"]), "apt-get install -y corosync-qnetd")?;
     prepare(two, "crmsh sbd")?;
-    let create = format!("pgbaton create srv1 srv2 --sync on --qdevice witness --sbd {disks} {FENCE}");
+    let create = format!("pgbaton create srv1 srv2 --qdevice witness --sbd {disks} {FENCE}");
     says(all, "srv1", &format!("{create} --dry-run"), 0, &["get a certificate from witness", "fencing-level"])?;
     says(all, "srv1", &create, 0, &["then 70 s more"])?;
     begin_to_serve(two)?;

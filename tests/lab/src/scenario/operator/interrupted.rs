@@ -56,8 +56,7 @@ const fn row(stage: Stage, node: &'static str, line: &'static str, proof: &'stat
     Row { stage, node, line, proof, undo: if undo.is_empty() { None } else { Some(undo) } }
 }
 
-const CREATE: &str =
-    "pgbaton create srv1 srv2 --sync on --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1 --yes";
+const CREATE: &str = "pgbaton create srv1 srv2 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1 --yes";
 const ADD: &str = "pgbaton node add srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
 /// A command that has stopped watching leaves the rest to Pacemaker.
 const PROMOTED: &str = "timeout $PATIENCE sh -c 'until crm_mon -1 | grep Promoted:; do sleep 1; done'";
