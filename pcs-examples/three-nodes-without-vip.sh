@@ -8,9 +8,12 @@
 # name as its host. Another address than the name is a node attribute: pcs node attribute srv1 pgbaton-pgsql-address=10.0.0.1
 #
 # Before: the same version of PostgreSQL, 13 or newer, on all nodes, one primary and two standbys made by pg_basebackup, all
-# of them stopped, none of them started by systemd; on each node `primary_conninfo` with application_name=<its name>; the
-# password of the replication role in a password file (.pgpass), because PostgreSQL logs a changed `primary_conninfo`; the
-# agent's role (by default postgres) a superuser, or allowed to see and to set that parameter (see pgbaton-setup(7)).
+# of them stopped, none of them started by systemd; on each node `primary_conninfo` with dbname=postgres and
+# application_name=<its name>; the password of the replication role in a password file (.pgpass), because PostgreSQL logs a
+# changed `primary_conninfo`; the agent's role (by default postgres) a superuser, or allowed to see and to set that parameter.
+# Set wal_retrieve_retry_interval=500ms, since commits wait while standbys reconnect, and
+# restart_after_crash=off, since a server that restarts by itself shows commits that no standby has.
+# Admit the replication role only by hostssl, and give `primary_conninfo` channel_binding=require. See pgbaton-setup(7).
 set -euo pipefail
 
 CLUSTER=${CLUSTER:-pgcluster}
@@ -19,6 +22,10 @@ BINDIR=${BINDIR:-/usr/lib/postgresql/17/bin}
 PGDATA=${PGDATA:-/var/lib/postgresql/17/main}
 # Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/17/main/postgresql.conf"
 START_OPTS=${START_OPTS:-}
+# on: commits wait for a standby while there is one; strict: always; off: the server's own synchronous_standby_names
+# applies. So the default is off only where the server has one, which on would weaken. See pgbaton-sync(7).
+setting() { (cd / && runuser -u postgres -- "$BINDIR/postgres" -D "$PGDATA" $START_OPTS -C "$1" 2>/dev/null); }
+SYNC=${SYNC:-$(if [ -z "$(setting synchronous_standby_names)" ]; then echo on; else echo off; fi)}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
 # One fence device per node; %n stands for the node's name.
 FENCE_AGENT=${FENCE_AGENT:-fence_ipmilan}
@@ -67,11 +74,11 @@ for node in $NODES; do
     pcs -f "$cib" constraint location "fence_$node" avoids "$node=INFINITY"
 done
 
-# For synchronous commits, add sync=on after pgdata. It can be added later too. See pgbaton-sync(7).
 # pcs adds "op reload-agent timeout=120s" from the meta-data; a restart in place has to fit into that.
 # With a stickiness below the promotion scores, Pacemaker before 2.1.7 may restart a standby along with the primary.
 # pcs 0.12 asks for "meta" after "promotable", with which older versions would set those options on the primitive.
-pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} follow=promoted \
+pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" sync="$SYNC" ${START_OPTS:+start_opts="$START_OPTS"} \
+    follow=promoted \
     op start timeout=60s \
     op stop timeout=60s \
     op promote timeout=60s \

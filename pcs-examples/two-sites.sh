@@ -6,10 +6,12 @@
 #     b1# CLUSTER=site-b NODES="b1 b2" SITE_ADDRESS=192.0.2.102 OTHER_SITE=192.0.2.101 two-sites.sh
 #
 # Before: the same version of PostgreSQL on all nodes, stopped, and not started by systemd; on each node `primary_conninfo`
-# with host=$SITE_ADDRESS and application_name=<its name>, `max_slot_wal_keep_size`, and a pg_hba.conf that admits the
-# replication role from both sites. One node of the first site has the database. The others have a base backup of it, or,
-# where the configuration is not in PGDATA, an empty directory.
-# Set wal_retrieve_retry_interval=500ms too: with the default, a swap may wait 5 s for a standby to reconnect.
+# with host=$SITE_ADDRESS, dbname=postgres and application_name=<its name>, `max_slot_wal_keep_size`, and a pg_hba.conf
+# that admits the replication role from both sites. One node of the first site has the database. The others have a base
+# backup of it, or, where the configuration is not in PGDATA, an empty directory.
+# Set wal_retrieve_retry_interval=500ms, since commits wait while standbys reconnect, and
+# restart_after_crash=off, since a server that restarts by itself shows commits that no standby has.
+# Admit the replication role only by hostssl, and give `primary_conninfo` channel_binding=require. See pgbaton-setup(7).
 set -euo pipefail
 
 CLUSTER=${CLUSTER:-site-a}
@@ -38,6 +40,10 @@ BINDIR=${BINDIR:-/usr/lib/postgresql/17/bin}
 PGDATA=${PGDATA:-/var/lib/postgresql/17/main}
 # Where the configuration is not in PGDATA, as on Debian: "-c config_file=/etc/postgresql/17/main/postgresql.conf"
 START_OPTS=${START_OPTS:-}
+# on: commits wait for a standby while there is one; strict: always; off: the server's own synchronous_standby_names
+# applies. So the default is off only where the server has one, which on would weaken. See pgbaton-sync(7).
+setting() { (cd / && runuser -u postgres -- "$BINDIR/postgres" -D "$PGDATA" $START_OPTS -C "$1" 2>/dev/null); }
+SYNC=${SYNC:-$(if [ -z "$(setting synchronous_standby_names)" ] || [ -n "$(setting pgbaton.own_standby_names)" ]; then echo on; else echo off; fi)}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
 # One fence device per node; %n stands for the node's name.
 FENCE_AGENT=${FENCE_AGENT:-fence_ipmilan}
@@ -88,8 +94,8 @@ for node in $NODES; do
     delay=
 done
 
-# rejoin=clone fills the empty nodes. sync=on may be added; it makes commits wait for standbys of the same site only.
-pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} \
+# rejoin=clone fills the empty nodes. Commits wait for standbys of the same site only.
+pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" sync="$SYNC" ${START_OPTS:+start_opts="$START_OPTS"} \
     site_address="$SITE_ADDRESS" other_site="$OTHER_SITE" ${OTHER_SITE_SLOT:+other_site_slot="$OTHER_SITE_SLOT"} \
     follow=promoted rejoin=clone \
     op start timeout=60s \
