@@ -21,9 +21,9 @@ START_OPTS=${START_OPTS:-}
 setting() { (cd / && runuser -u postgres -- "$BINDIR/postgres" -D "$PGDATA" $START_OPTS -C "$1" 2>/dev/null); }
 SYNC=${SYNC:-$(if [ -z "$(setting synchronous_standby_names)" ]; then echo on; else echo off; fi)}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
-# One fence device per node; %n stands for the node's name.
+# One fence device per node; %n stands for the node's name. The password is asked for, or is in PGBATON_FENCE_PASSWORD.
 FENCE_AGENT=${FENCE_AGENT:-fence_ipmilan}
-FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin password=secret lanplus=1"}
+FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin lanplus=1"}
 
 # Needs SSH between the nodes. SKIP_SETUP=1 when the cluster is formed already: not the one of a single node that Debian's packages form
 # on each machine. Stop that first: systemctl stop pacemaker corosync
@@ -36,13 +36,23 @@ if [ -z "${SKIP_SETUP:-}" ]; then
     crm corosync reload
 fi
 
+# Pacemaker logs every change of the CIB, so the password goes there only encrypted, by Corosync's key. See pgbaton-fencing(7).
+script=
+if [[ $FENCE_OPTIONS == *username=* && $FENCE_OPTIONS != *passw* && $FENCE_OPTIONS != *identity_file=* ]]; then
+    [ -n "${PGBATON_FENCE_PASSWORD:-}" ] || read -rsp 'Password of the fence devices: ' PGBATON_FENCE_PASSWORD
+    key='sha256sum /etc/corosync/authkey'
+    cipher='openssl enc -aes-256-cbc -pbkdf2 -a -A -pass stdin'
+    encrypted=$( ($key && printf %s "$PGBATON_FENCE_PASSWORD") | $cipher)
+    script="($key; echo $encrypted) | $cipher -d"
+fi
+
 definition=$(mktemp)
 trap 'rm -f "$definition"' EXIT
 
 for node in $NODES; do
     cat <<END
 primitive fence_$node stonith:$FENCE_AGENT \\
-    params ${FENCE_OPTIONS//%n/$node} pcmk_host_list=$node \\
+    params ${FENCE_OPTIONS//%n/$node} ${script:+password_script='$script'} pcmk_host_list=$node \\
     op monitor interval=60s
 # No node shoots itself.
 location fence_${node}_elsewhere fence_$node -inf: $node

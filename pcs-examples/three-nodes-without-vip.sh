@@ -27,9 +27,9 @@ START_OPTS=${START_OPTS:-}
 setting() { (cd / && runuser -u postgres -- "$BINDIR/postgres" -D "$PGDATA" $START_OPTS -C "$1" 2>/dev/null); }
 SYNC=${SYNC:-$(if [ -z "$(setting synchronous_standby_names)" ]; then echo on; else echo off; fi)}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
-# One fence device per node; %n stands for the node's name.
+# One fence device per node; %n stands for the node's name. The password is asked for, or is in PGBATON_FENCE_PASSWORD.
 FENCE_AGENT=${FENCE_AGENT:-fence_ipmilan}
-FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin password=secret lanplus=1"}
+FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin lanplus=1"}
 
 # Needs pcsd on all nodes and the password of the user hacluster. SKIP_SETUP=1 when the cluster is formed already.
 # Debian's packages have formed one of a single node on each machine, which does not count: type `pcs cluster destroy` there first.
@@ -47,6 +47,16 @@ if [ -z "${SKIP_SETUP:-}" ]; then
     # type `pcs cluster start` on each node that has booted.
     pcs cluster enable --all
     pcs cluster start --all --wait=60
+fi
+
+# Pacemaker logs every change of the CIB, so the password goes there only encrypted, by Corosync's key. See pgbaton-fencing(7).
+script=
+if [[ $FENCE_OPTIONS == *username=* && $FENCE_OPTIONS != *passw* && $FENCE_OPTIONS != *identity_file=* ]]; then
+    [ -n "${PGBATON_FENCE_PASSWORD:-}" ] || read -rsp 'Password of the fence devices: ' PGBATON_FENCE_PASSWORD
+    key='sha256sum /etc/corosync/authkey'
+    cipher='openssl enc -aes-256-cbc -pbkdf2 -a -A -pass stdin'
+    encrypted=$( ($key && printf %s "$PGBATON_FENCE_PASSWORD") | $cipher)
+    script="($key; echo $encrypted) | $cipher -d"
 fi
 
 # Everything below becomes one change, so that nothing starts before fencing and the constraints are there.
@@ -68,7 +78,7 @@ pcs -f "$cib" property set start-failure-is-fatal=false
 pcs -f "$cib" resource defaults update migration-threshold=5 failure-timeout=60s
 
 for node in $NODES; do
-    pcs -f "$cib" stonith create "fence_$node" "$FENCE_AGENT" ${FENCE_OPTIONS//%n/$node} \
+    pcs -f "$cib" stonith create "fence_$node" "$FENCE_AGENT" ${FENCE_OPTIONS//%n/$node} ${script:+password_script="$script"} \
         pcmk_host_list="$node" op monitor interval=60s
     # No node shoots itself.
     pcs -f "$cib" constraint location "fence_$node" avoids "$node=INFINITY"

@@ -45,9 +45,9 @@ START_OPTS=${START_OPTS:-}
 setting() { (cd / && runuser -u postgres -- "$BINDIR/postgres" -D "$PGDATA" $START_OPTS -C "$1" 2>/dev/null); }
 SYNC=${SYNC:-$(if [ -z "$(setting synchronous_standby_names)" ] || [ -n "$(setting pgbaton.own_standby_names)" ]; then echo on; else echo off; fi)}
 AGENT=${AGENT:-ocf:pgbaton:postgresql}
-# One fence device per node; %n stands for the node's name.
+# One fence device per node; %n stands for the node's name. The password is asked for, or is in PGBATON_FENCE_PASSWORD.
 FENCE_AGENT=${FENCE_AGENT:-fence_ipmilan}
-FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin password=secret lanplus=1"}
+FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin lanplus=1"}
 
 # Needs pcsd on all nodes and the password of the user hacluster. SKIP_SETUP=1 when the cluster is formed already.
 # Debian's packages have formed one of a single node on each machine, which does not count: type `pcs cluster destroy` there first.
@@ -74,6 +74,16 @@ if [ -n "$BOOTH_ADDRESS" ]; then
     [ -n "${SKIP_BOOTH_SYNC:-}" ] || pcs booth sync
 fi
 
+# Pacemaker logs every change of the CIB, so the password goes there only encrypted, by Corosync's key. See pgbaton-fencing(7).
+script=
+if [[ $FENCE_OPTIONS == *username=* && $FENCE_OPTIONS != *passw* && $FENCE_OPTIONS != *identity_file=* ]]; then
+    [ -n "${PGBATON_FENCE_PASSWORD:-}" ] || read -rsp 'Password of the fence devices: ' PGBATON_FENCE_PASSWORD
+    key='sha256sum /etc/corosync/authkey'
+    cipher='openssl enc -aes-256-cbc -pbkdf2 -a -A -pass stdin'
+    encrypted=$( ($key && printf %s "$PGBATON_FENCE_PASSWORD") | $cipher)
+    script="($key; echo $encrypted) | $cipher -d"
+fi
+
 # Everything below becomes one change, so that nothing starts before fencing and the constraints are there.
 cib=$(mktemp)
 trap 'rm -f "$cib" "$cib.before"' EXIT
@@ -88,7 +98,7 @@ pcs -f "$cib" resource defaults update resource-stickiness=10 migration-threshol
 # Two nodes that lose each other both have quorum. The first one is fenced later, so that they do not fence each other.
 delay=$([ "$(wc -w <<<"$NODES")" != 2 ] || echo pcmk_delay_base=5s)
 for node in $NODES; do
-    pcs -f "$cib" stonith create "fence_$node" "$FENCE_AGENT" ${FENCE_OPTIONS//%n/$node} \
+    pcs -f "$cib" stonith create "fence_$node" "$FENCE_AGENT" ${FENCE_OPTIONS//%n/$node} ${script:+password_script="$script"} \
         pcmk_host_list="$node" $delay op monitor interval=60s
     pcs -f "$cib" constraint location "fence_$node" avoids "$node=INFINITY"
     delay=

@@ -1,6 +1,7 @@
 # Variables for the role ha_cluster of linux-system-roles: the resources that `pgbaton create` would define.
 # Each run of that role deletes what its variables lack, so read pgbaton-configuration-management(7) first.
 # Add your fence devices to the primitives, and every parameter that you set. The paths are those of PGDG's packages.
+# Give a device the password_script that `pcs stonith config` shows, never a password, which Pacemaker would log.
 ha_cluster_cluster_properties:
   - attrs:
       - {name: stonith-enabled, value: "true"}

@@ -18,6 +18,7 @@ BuildRequires:  make
 %endif
 Requires:       (pacemaker >= 2.1.0 or pacemaker-remote >= 2.1.0)
 Requires:       logrotate
+Requires:       openssl
 
 %description
 The agent ocf:pgbaton:postgresql compares the WAL positions of the nodes

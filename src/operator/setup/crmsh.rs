@@ -12,14 +12,13 @@ use super::machine::{self, COROSYNC_CONF};
 use super::runner::{Call, Runner, soon};
 use super::sbd::{Devices, Sbd};
 use crate::operator::error::{Error, refused};
-use crate::policy::setup::corosync;
+use crate::policy::setup::corosync::{self, KEY};
 use crate::policy::setup::sbd::file_for;
 use crate::survey::sbd;
 use crate::sys::Program;
 use crate::types::{NodeName, for_shell};
 
 const SSH: [&str; 3] = ["-oBatchMode=yes", "-oConnectTimeout=10", "-oUser=root"];
-const KEY: &str = "/etc/corosync/authkey";
 /// The certificate by which the quorum device knows the cluster.
 const CERTIFICATES: &str = "/etc/corosync/qdevice/net/nssdb";
 const QNETD_CERTIFICATES: &str = "/etc/corosync/qnetd/nssdb";

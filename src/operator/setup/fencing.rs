@@ -1,5 +1,6 @@
 //! The fence devices of new nodes. No node gets an instance unless something can fence it.
 
+use super::fence_password::{self, FencePassword};
 use super::machine::has_program;
 use super::resources::{self, Addition, RECOVERY, ban, monitored, set};
 use super::runner::{Call, Runner, soon};
@@ -9,6 +10,7 @@ use crate::cluster::xml::Element;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
+use crate::policy::secrets::is_secret;
 use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, missing_levels};
 use crate::sys::Program;
 use crate::types::{NodeName, excerpt, is_true, joined, listed};
@@ -86,7 +88,7 @@ impl<'a> Circumstances<'a> {
 pub(super) struct NewDevices {
     agent: String,
     options: Vec<(NodeName, Pairs)>,
-    password: Option<String>,
+    password: Option<FencePassword>,
     of_sbd: Addition,
 }
 
@@ -166,9 +168,6 @@ impl Fence {
             }
             new.options.push((node.clone(), options));
         }
-        let has = |names: &[&str]| new.options.iter().any(|(_, it)| names.iter().any(|name| it.contains_key(*name)));
-        let logs_in = has(&["username", "login"]) && !has(&["password_script", "passwd_script", "identity_file"]);
-        new.password = (logs_in || secrets::FENCE.is_given()).then(|| secrets::FENCE.read()).transpose()?;
         new.addition("").check_ids(cib)?;
         let metadata = Program::in_path(agent).args(["-o", "metadata"]).run(soon()).map_err(refused)?;
         if needs_unfencing(&metadata) {
@@ -176,8 +175,11 @@ impl Fence {
                 "{agent} cuts a node off from shared storage, which stops no server; use an agent that cuts its power"
             )));
         }
+        let options: Vec<_> = new.options.iter().map(|(_, options)| options).collect();
+        new.password = FencePassword::of(agent, &metadata, &options)?;
         new.check_distinct(cib, &metadata)?;
-        new.try_out(runner)?;
+        let password = new.password.as_ref().map(|it| (it.plain_option, it.text.as_str()));
+        new.try_out(runner, password)?;
         Ok(new)
     }
 }
@@ -244,6 +246,12 @@ fn needs_unfencing(metadata: &str) -> bool {
     Element::parse(metadata).is_some_and(|agent| agent.all("action").iter().any(is_automatic))
 }
 
+/// Some agents read a secret from the file that follows an `@`.
+fn holds_secret(name: &str, value: &str) -> bool {
+    let names_its_place = name.ends_with("_script") || name.contains("_file") || value.starts_with("@/");
+    (is_secret(name) || name == "hexadecimal_kg") && !names_its_place
+}
+
 /// From words like `NAME=VALUE`, and `NODE:NAME=VALUE` for one node. No value is quoted in an error.
 fn options_of(node: &NodeName, words: &[String], nodes: &[NodeName]) -> Result<Pairs, String> {
     let (mut common, mut own) = (Pairs::new(), Pairs::new());
@@ -256,6 +264,13 @@ fn options_of(node: &NodeName, words: &[String], nodes: &[NodeName]) -> Result<P
         match only {
             _ if ["password", "passwd"].contains(&name) => {
                 return Err(format!("every user can see a password in an argument; set {}", secrets::FENCE.variable));
+            }
+            _ if holds_secret(name, &value) => {
+                return Err(format!(
+                    "every user can see the option '{}' in an argument, and Pacemaker would log it; give its \
+                     _script or a file of credentials instead, see pgbaton-fencing(7)",
+                    excerpt(name)
+                ));
             }
             // The first two would turn the test of the device into a real action.
             _ if !is_plain
@@ -277,12 +292,13 @@ fn options_of(node: &NodeName, words: &[String], nodes: &[NodeName]) -> Result<P
     Ok(common)
 }
 
-impl NewDevices {
-    fn parameters<'a>(&self, options: &'a Pairs, password: &'a str) -> Vec<(&'a str, &'a str)> {
-        let password = self.password.as_ref().map(|_| ("password", password));
-        options.iter().map(|(name, value)| (name.as_str(), value.as_str())).chain(password).collect()
-    }
+/// A device's options, and the one for the password unless it has a script of its own.
+fn parameters<'a>(options: &'a Pairs, password: Option<(&'a str, &'a str)>) -> Vec<(&'a str, &'a str)> {
+    let password = password.filter(|_| !fence_password::has_own_script(options));
+    options.iter().map(|(name, value)| (name.as_str(), value.as_str())).chain(password).collect()
+}
 
+impl NewDevices {
     /// With the options of another node, a device would reset that one and report success. Equal options are right
     /// only where Pacemaker names the plug, which means nothing to the agent of a BMC (`port_as_ip`).
     fn check_distinct(&self, cib: &Cib, metadata: &str) -> Result<(), Error> {
@@ -306,13 +322,13 @@ impl NewDevices {
     }
 
     /// As Pacemaker's monitor does, which fences nothing.
-    fn try_out(&self, runner: &Runner) -> Result<(), Error> {
+    fn try_out(&self, runner: &Runner, password: Option<(&str, &str)>) -> Result<(), Error> {
         for (node, options) in &self.options {
-            let input = |password: &str| {
-                let own = self.parameters(options, password).into_iter().filter(|(name, _)| !name.starts_with("pcmk_"));
-                own.chain([("action", "monitor")]).flat_map(|(name, value)| [name, "=", value, "\n"]).collect()
-            };
-            let monitor = Call::in_path(&self.agent).secret_input(self.password.as_deref(), input).until(soon());
+            let own = parameters(options, password).into_iter().filter(|(name, _)| !name.starts_with("pcmk_"));
+            let input: String =
+                own.chain([("action", "monitor")]).flat_map(|(name, value)| [name, "=", value, "\n"]).collect();
+            let secret = self.password.as_ref().map(|it| it.text.as_str());
+            let monitor = Call::in_path(&self.agent).secret_input(secret, |_| input.clone()).until(soon());
             if let Err(why) = monitor.execute(runner.out) {
                 course::refuse_if_interrupted()?;
                 return Err(refused(format!(
@@ -323,10 +339,11 @@ impl NewDevices {
         Ok(())
     }
 
-    fn addition(&self, password: &str) -> Addition {
-        let mut addition = self.of_sbd.clone();
+    fn addition(&self, encrypted: &str) -> Addition {
+        let (mut addition, script) = (self.of_sbd.clone(), fence_password::script(encrypted));
+        let password = self.password.as_ref().map(|it| (it.script_option, script.as_str()));
         for (node, options) in &self.options {
-            add_device(&mut addition, &format!("fence_{node}"), &self.agent, node, &self.parameters(options, password));
+            add_device(&mut addition, &format!("fence_{node}"), &self.agent, node, &parameters(options, password));
         }
         addition
     }
@@ -338,7 +355,12 @@ impl NewDevices {
             0 => "make SBD the second fencing level".to_owned(),
             _ => format!("create {}", joined(resources.iter().map(|device| device.get("id")), ", ")),
         };
-        runner.run(&title, resources::add().secret_input(self.password.as_deref(), |it| self.addition(it).xml()))
+        let mut encrypted = None;
+        if let Some(password) = self.password.as_ref().filter(|_| !runner.is_dry()) {
+            let text = encrypted.insert(password.encrypted()?);
+            self.try_out(runner, Some((password.script_option, &fence_password::script(text))))?;
+        }
+        runner.run(&title, resources::add().secret_input(encrypted.as_deref(), |it| self.addition(it).xml()))
     }
 }
 
@@ -363,6 +385,19 @@ mod tests {
             ["password=s3cret", "b:passwd=s3cret", "s3cret", "action=off", "ip=s3cret\naction=off", "c:ip=1", "=1"]
         {
             assert!(!options(words).unwrap_err().contains("s3cret"), "{words}");
+        }
+    }
+
+    #[test]
+    fn a_secret_is_taken_only_by_its_place() {
+        for name in ["secret_key", "api_token", "apikey", "b:community", "snmp_priv_passwd", "hexadecimal_kg"] {
+            let why = options(&format!("{name}=s3cret")).unwrap_err();
+            assert!(why.contains("would log it") && !why.contains("s3cret"), "{why}");
+        }
+        for words in
+            ["password_script=/root/p", "token_script=/root/t", "credentials_file_profile=a", "apikey=@/root/k"]
+        {
+            assert!(options(words).is_ok(), "{words}");
         }
     }
 

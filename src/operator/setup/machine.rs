@@ -168,9 +168,10 @@ fn executable_for_all() -> Result<String, Error> {
 
 impl Machine {
     pub(super) fn check(name: Option<&NodeName>) -> Result<Self, Error> {
-        if let Some(missing) = ["systemctl", "corosync", "pacemakerd", "cibadmin"].iter().find(|it| !has_program(it)) {
+        const NEEDED: [&str; 5] = ["systemctl", "corosync", "pacemakerd", "cibadmin", "openssl"];
+        if let Some(missing) = NEEDED.iter().find(|it| !has_program(it)) {
             return Err(refused(format!(
-                "{missing} is not installed; a node needs systemd, Corosync, Pacemaker and its tools"
+                "{missing} is not installed; a node needs systemd, Corosync, Pacemaker and its tools, and openssl"
             )));
         }
         let is_member = belonging()? == Belonging::Real;

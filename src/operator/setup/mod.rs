@@ -12,6 +12,7 @@ pub(super) mod create;
 mod crmsh;
 mod duties;
 mod existing;
+mod fence_password;
 mod fencing;
 mod fetching;
 mod first;

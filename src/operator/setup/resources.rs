@@ -1,7 +1,6 @@
 //! What is added to the CIB: the resources and constraints of the scripts in `pcs-examples`.
 //!
-//! It goes to `cibadmin` as one change, by standard input. That suits pcs and crmsh alike, and keeps the password of a
-//! fence device out of the process list.
+//! It goes to `cibadmin` as one change, by standard input. That suits pcs and crmsh alike.
 
 use std::net::IpAddr;
 

@@ -24,6 +24,16 @@ pub(crate) fn new(cluster: &str, transport: &str, nodes: &[(NodeName, Vec<String
     nodes.iter().fold(empty, |text, (node, links)| with(&text, node, links))
 }
 
+/// Where Corosync looks for its key by default, and where pcs and crmsh put it on every node.
+pub(crate) const KEY: &str = "/etc/corosync/authkey";
+
+/// Whether a node needs the same [`KEY`] as the others to be a member.
+pub(crate) fn uses_key(file: &str) -> bool {
+    let set = |name: &str| file.lines().find_map(|line| value(line, name));
+    let authenticates = set("crypto_hash").map_or(set("secauth") == Some("on"), |hash| hash != "none");
+    authenticates && set("key").is_none() && set("keyfile").is_none_or(|path| path == KEY)
+}
+
 /// Whether its addresses are all that a new node needs, as with unicast.
 pub(crate) fn is_plain(file: &str) -> bool {
     !file.lines().any(|line| value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu"))
@@ -157,6 +167,19 @@ fn joined(parts: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_key_is_shared_only_if_corosync_authenticates_by_it() {
+        for (file, expected) in [
+            (new("c", "knet", &[]).as_str(), true),
+            ("totem {\n secauth: on\n}", true),
+            ("totem {\n secauth: on\n crypto_hash: none\n}", false),
+            ("totem {\n crypto_hash: sha1\n keyfile: /etc/other\n}", false),
+            ("totem {\n transport: udpu\n}", false),
+        ] {
+            assert_eq!(uses_key(file), expected, "{file}");
+        }
+    }
 
     fn of(nodes: &[NodeName]) -> String {
         new("a", "knet", &nodes.iter().map(|node| (node.clone(), Vec::new())).collect::<Vec<_>>())

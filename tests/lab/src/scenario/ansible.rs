@@ -48,7 +48,7 @@ pub(super) fn creates(machines: &Lab) -> Verdict {
     let again = play(lab, create, 0)?;
     demand(again.matches(" changed=0 ").count() == 3, again)?;
     for node in lab.nodes() {
-        lab.expect(&node, "journalctl | grep -E '(cluster|database):.*s3cret'", &[1])?;
+        lab.expect(&node, "journalctl | grep s3cret", &[1])?;
     }
     Ok(())
 }

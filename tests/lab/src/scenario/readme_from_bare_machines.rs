@@ -16,6 +16,7 @@ use crate::plan::VIP;
 use crate::{package, paths, transcripts};
 
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
+const FENCING: &str = include_str!("../../../../docs/fencing.md");
 const HEADING: &str = "\n## Three nodes in five minutes\n";
 /// The version of PostgreSQL that the README is written for.
 pub(super) const MAJOR: &str = "17";
@@ -57,6 +58,10 @@ pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
     client.stop()?.assert_nothing_lost()?;
     assert_role_may_rewind(lab)?;
     lab.expect("srv3", "pgbaton status >/tmp/status && ! grep -F ? /tmp/status", &[0])?;
+    assert_no_password_shows(lab)?;
+    let [change] = super::setup::examples(FENCING, "The password")?;
+    type_in(lab, change, "ipmi <&> s3cret")?;
+    assert_no_password_shows(lab)?;
     ask_the_doctor(lab)?;
     lab.assert_no_failures()
 }
@@ -143,6 +148,19 @@ pub(super) fn let_the_client_in(lab: &Lab) -> Result<()> {
     let table = "create role client login; create schema lab authorization client; set role client; \
                  create table lab.rows (client integer not null, n bigint not null)";
     lab.sql(&lab.primary()?, table).map(drop)
+}
+
+/// In a log or in Pacemaker's files. Each node can use the fence devices all the same.
+pub(super) fn assert_no_password_shows(lab: &Lab) -> Result<()> {
+    let search =
+        "grep -rlas s3cret /var/log /var/lib/pacemaker /var/lib/pcsd | grep . || journalctl -q | grep -a s3cret";
+    for node in lab.nodes() {
+        lab.expect(&node, search, &[1])?;
+        for other in lab.nodes().iter().filter(|other| **other != node) {
+            lab.expect(&node, &format!("stonith_admin --query fence_{other}"), &[0])?;
+        }
+    }
+    Ok(())
 }
 
 /// A switchover needs no rewind, so it shows nothing of the role's login and rights.

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::Verdict;
-use super::readme_from_bare_machines::{PASSWORDS, install, last_steps, let_the_client_in, set_up, type_in};
+use super::readme_from_bare_machines::{
+    PASSWORDS, assert_no_password_shows, install, last_steps, let_the_client_in, set_up, type_in,
+};
 use crate::cluster::build;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -140,6 +142,7 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
     type_in(five, add, "")?;
     five.wait_until_all_in_sync(Rule::Any(1))?;
     assert_is_well(five)?;
+    assert_no_password_shows(five)?;
 
     says(five, "srv2", "pgbaton node remove srv1 --yes", 107, &["is the primary"])?;
     says(five, "srv1", "pgbaton node remove srv3 srv4 srv5 --yes", 107, &["lose quorum"])?;
@@ -235,7 +238,7 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
     type_in(lab, create, "")?;
     assert_is_well(lab)?;
     says(lab, "srv1", "crm_resource --locate -r other", 0, &["is running"])?;
-    says(lab, "srv1", "grep -rIsE '(cluster|database).*s3cret' /var/log /var/lib/postgresql/*.log | grep .", 1, &[])?;
+    says(lab, "srv1", "grep -rIsE 's3cret|SCRAM-SHA-256[$]' /var/log /var/lib/postgresql/*.log | grep .", 1, &[])?;
 
     lab.power_off("srv1")?;
     let new = lab.wait_for_another_primary("srv1")?;
@@ -298,6 +301,7 @@ pub(super) fn create_with_crmsh(lab: &Lab) -> Verdict {
     says(lab, "srv1", "pgbaton node add srv3", 107, &["nothing fences srv3"])?;
     says(lab, "srv1", &format!("pgbaton node add srv3 {FENCE}"), 0, &[])?;
     lab.wait_until_all_in_sync(Rule::Any(1))?;
+    assert_no_password_shows(lab)?;
     lose_for_good(lab, "srv2")?;
     says(lab, "srv1", "pgbaton node remove srv2 --yes", 0, &[])?;
     assert_nothing_is_left(&only(lab, &["srv1", "srv3"]), "srv2")?;
