@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::Instance;
 use super::server::login::read_private;
 use crate::policy::login::roles_for_all_hosts;
-use crate::policy::setup::configuration::{Encryption, TLS_FILES};
+use crate::policy::setup::configuration::{Encryption, SELF_SIGNED, TLS_FILES};
 use crate::types::Conninfo;
 
 const DEFAULT_PORT: u16 = 5432;
@@ -23,15 +23,24 @@ pub(crate) fn filled_tls_directory(home: &Path, port: u16) -> Option<String> {
     TLS_FILES.iter().all(|name| directory.join(name).exists()).then(|| directory.display().to_string())
 }
 
+/// Where a node has the certificate and the key that it has made for itself.
+pub(crate) fn self_signed_files(home: &Path, port: u16) -> [PathBuf; 2] {
+    SELF_SIGNED.map(|name| tls_directory(home, port).join(name))
+}
+
 /// The logins to try without a `primary_conninfo`: the system user, and then the roles of the password file.
 pub(super) fn logins(instance: &Instance, empty: &Conninfo) -> Vec<Conninfo> {
     let port = instance.parameters.pgport().unwrap_or(DEFAULT_PORT);
     let (mut roles, mut directory) = (vec![instance.parameters.system_user.clone()], None);
+    let mut encryption = Encryption::Optional;
     if let Ok(owner) = instance.owner() {
         roles.extend(roles_for_all_hosts(&read_private(&owner.home().join(".pgpass")).unwrap_or_default(), port));
         directory = filled_tls_directory(owner.home(), port);
+        if self_signed_files(owner.home(), port).iter().all(|file| file.exists()) {
+            encryption = Encryption::Required;
+        }
     }
-    let ways = Encryption::candidates(directory.as_deref());
+    let ways = Encryption::candidates(directory.as_deref(), encryption);
     let login =
         |role: &String, way: &Encryption| way.added_to(&empty.with("user", role).with("port", &port.to_string()));
     roles.iter().flat_map(|role| ways.iter().map(move |way| login(role, way))).collect()

@@ -11,7 +11,7 @@ use crate::types::{Conninfo, ConninfoError, Lsn, NodeName, Timeline, quoted, sta
 
 /// Turns off everything that would show a statement's text in the server's log or statistics. Setting these takes a
 /// superuser or a grant.
-const SILENCE: [&str; 7] = [
+pub(crate) const SILENCE: [&str; 7] = [
     "set log_statement = none",
     "set log_min_error_statement = panic",
     "set log_min_duration_statement = -1",

@@ -142,6 +142,10 @@ fn copy_command(overview: &Overview, node: &NodeName) -> CopyCommand {
     let conninfo = upstream::read_from_files(&instance, soon()).ok().and_then(|upstream| upstream.conninfo.ok());
     let otherwise = if follows_other_site(overview) { &parameters.site_address } else { "PRIMARY" };
     let primary = overview.leader().map_or(otherwise, |primary| primary.address.as_str());
-    let role = conninfo.as_ref().and_then(|conninfo| conninfo.get("user"));
-    CopyCommand::new(primary, parameters.pgport().unwrap_or(5432), role).for_node(node, instance.owner().ok().as_ref())
+    let port = parameters.pgport().unwrap_or(5432);
+    let command = match &conninfo {
+        Some(conninfo) => CopyCommand::like(primary, port, conninfo),
+        None => CopyCommand::new(primary, port, None),
+    };
+    command.for_node(node, instance.owner().ok().as_ref())
 }

@@ -121,8 +121,11 @@ impl Found {
 }
 
 fn rules(server: &Server) -> Result<Vec<Existing>, Error> {
-    let error =
-        server.query("SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error <> ''")?;
+    // A `hostssl` rule without TLS is harmless, and an interrupted run may have left one.
+    let error = server.query(
+        "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules \
+         WHERE error <> '' AND error NOT LIKE '%SSL is disabled'",
+    )?;
     if !error.is_empty() {
         return Err(refused(format!("pg_hba.conf has an error in {error}; correct it first")));
     }

@@ -17,13 +17,13 @@ use super::running_standby::Adoption;
 use super::server::{NODE_FILE, Server};
 use super::site;
 use super::source::{Description, Login, Source, dropping, finishing};
-use super::tls::Identity;
+use super::tls::{self, Identity};
 use super::units;
 use crate::instance::archive::status::COPY_LABEL;
 use crate::instance::files::control;
 use crate::instance::files::layout::{entries, is_name};
 use crate::instance::installation::{self, Paths};
-use crate::instance::prepared::tls_directory;
+use crate::instance::prepared::{self_signed_files, tls_directory};
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::{SLOT_BOUND, copying_slot, joining_slot, setting_line, without_lines};
 use crate::sys::now;
@@ -103,6 +103,9 @@ pub(super) fn prepare(
     }
     copy.server.store_password(runner, port, role, password.unwrap_or_default())?;
     wish.identity.map_or(Ok(()), |identity| identity.install(runner, &copy.server, port))?;
+    if copy.primary.is_self_signed() {
+        tls::sign_own(runner, &copy.server, &machine.name, port)?;
+    }
     copy.install(files)?;
     if !is_done {
         copy.take()?;
@@ -166,7 +169,7 @@ impl Plan<'_> {
         let (Login { host, port, .. }, Description { data, tls_files, major, .. }) = (self.source.login, &self.primary);
         let directory = tls_directory(self.server.owner.home(), port);
         if let Some(identity) = self.wish.identity {
-            if !tls_files.iter().any(|file| file.starts_with(&directory)) {
+            if self.primary.is_self_signed() || !tls_files.iter().any(|file| file.starts_with(&directory)) {
                 return Err(refused(format!("{host} was prepared without --tls-cert; see pgbaton-tls(7)")));
             }
             let address = self.wish.site_address.or_else(|| self.conninfo.get("host")?.parse().ok());
@@ -175,7 +178,8 @@ impl Plan<'_> {
         let of_conninfo = ["sslrootcert", "sslcert", "sslkey"].iter().filter_map(|key| self.conninfo.get(key));
         let of_server = if keeps_configuration { &[] } else { &tls_files[..] };
         let files = of_server.iter().map(PathBuf::as_path).chain(of_conninfo.map(Path::new));
-        for file in files.filter(|it| it.is_absolute() && !it.starts_with(data)) {
+        let is_made_here = |file: &Path| self_signed_files(self.server.owner.home(), port).iter().any(|it| it == file);
+        for file in files.filter(|it| it.is_absolute() && !it.starts_with(data) && !is_made_here(it)) {
             let problem = match file.metadata() {
                 _ if file.starts_with(&directory) && self.wish.identity.is_some() => continue,
                 Err(_) if file.starts_with(&directory) => "is missing here; give --tls-cert, --tls-key and --tls-ca",

@@ -4,8 +4,9 @@ use std::fmt;
 use std::path::PathBuf;
 
 use crate::instance::prepared::filled_tls_directory;
+use crate::policy::setup::configuration::authenticates_server;
 use crate::sys::Owner;
-use crate::types::{NodeName, for_shell};
+use crate::types::{Conninfo, NodeName, for_shell};
 
 const DEFAULT_PORT: u16 = 5432;
 pub(super) const DEFAULT_ROLE: &str = "replicator";
@@ -22,6 +23,16 @@ pub(super) struct CopyCommand {
 impl CopyCommand {
     pub(super) fn new(from: &str, port: u16, role: Option<&str>) -> Self {
         CopyCommand { from: from.to_owned(), port, role: role.unwrap_or(DEFAULT_ROLE).to_owned(), own: Vec::new() }
+    }
+
+    /// For a cluster whose standbys have this `primary_conninfo`.
+    pub(super) fn like(from: &str, port: u16, conninfo: &Conninfo) -> Self {
+        CopyCommand::new(from, port, conninfo.get("user")).in_plain_text(!authenticates_server(conninfo))
+    }
+
+    pub(super) fn in_plain_text(mut self, is_needed: bool) -> Self {
+        self.own.extend(is_needed.then(|| "--plain-text".to_owned()));
+        self
     }
 
     /// For one node. Where this node has a certificate, that one needs its own, whose place only its user knows.
@@ -73,6 +84,13 @@ mod tests {
         let (srv1, srv2) = ("srv1".parse().unwrap(), "srv2".parse().unwrap());
         let plain = CopyCommand::new("srv1", 5432, None).for_node(&srv2, None);
         assert_eq!(plain.to_string(), "pgbaton node prepare --from srv1 --name srv2");
+        for (conninfo, expected) in [
+            ("user=r sslmode=require", "pgbaton node prepare --from srv1 --role r --plain-text"),
+            ("sslmode=require channel_binding=require", "pgbaton node prepare --from srv1"),
+            ("sslmode=verify-full", "pgbaton node prepare --from srv1"),
+        ] {
+            assert_eq!(CopyCommand::like("srv1", 5432, &conninfo.parse().unwrap()).to_string(), expected);
+        }
         let files = ["/my keys/srv1.crt", "srv1.key", "ca.crt"].map(PathBuf::from);
         assert_eq!(
             CopyCommand::new("srv1", 5440, Some("copier")).with_files_like(&files, &srv1).to_string(),

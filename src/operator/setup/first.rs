@@ -9,8 +9,9 @@ use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
 use super::server::{NODE_FILE, Server};
-use super::tls::Identity;
+use super::tls::{self, Certificate, Identity};
 use super::units;
+use crate::instance::files::control;
 use crate::instance::installation;
 use crate::instance::prepared::{filled_tls_directory, tls_directory};
 use crate::operator::error::{Error, refused};
@@ -19,7 +20,7 @@ use crate::policy::overview::definition::Pairs;
 use crate::policy::secrets::is_command;
 use crate::policy::setup::admission::{Admission, Request, admit, own_beginnings};
 use crate::policy::setup::configuration::{
-    Encryption, TLS_FILES, conninfo, last_includes, reads_shared_settings_last, setting_line, unmet, without_lines,
+    Encryption, conninfo, last_includes, reads_shared_settings_last, setting_line, unmet, without_lines,
 };
 use crate::sys::Program;
 use crate::types::{Conninfo, quoted};
@@ -38,22 +39,26 @@ pub(super) struct Wish<'a> {
     pub(super) role: &'a str,
     pub(super) password: &'a str,
     pub(super) identity: Option<&'a Identity>,
+    /// Whether a server without TLS is to stay so.
+    pub(super) plain_text: bool,
 }
 
-pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
+/// Returns what the standbys will demand of it.
+pub(super) fn prepare(
+    runner: &Runner,
+    machine: &Machine,
+    server: &Server,
+    wish: &Wish<'_>,
+) -> Result<Encryption, Error> {
     check(machine, server, wish)?;
     let (was_running, manager) = (server.runs(), Manager::paused(server)?);
     runner.writes_in(&server.paths.data);
-    let existed = server.paths.exists();
-    if !existed {
+    if !server.paths.exists() {
         runner.run("create a database", initdb(server))?;
         machine::restore_labels(runner, &server.paths.data)?;
     }
     if !was_running {
         server.start(runner)?;
-    }
-    if existed && server.runs() {
-        advise_checksums(runner, server)?;
     }
     let found =
         if was_running || !runner.is_dry() { Found::asked(server, wish.role)? } else { Found::in_files(server)? };
@@ -65,17 +70,13 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
     if was_running && !server.query(STANDBYS)?.is_empty() {
         warn_of_pending(runner, &std::mem::take(&mut at_start));
     }
-    let widenings = found.widenings(&admission, wish.role, wish.networks);
-    widenings.iter().for_each(|widening| runner.warn(widening));
-    let question = match (widenings.is_empty(), at_start.is_empty() || !was_running) {
-        (true, true) => None,
-        (true, false) => Some(format!("Restart the server, to change {}?", at_start.join(", "))),
-        (false, true) => Some("Open the server so far?".to_owned()),
-        (false, false) => Some(format!("Open the server so far, and restart it to change {}?", at_start.join(", "))),
-    };
-    if let Some(question) = question.filter(|_| server.paths.has_user_data()) {
-        runner.confirm(&question)?;
+    let mut widenings = found.widenings(&admission, wish.role, wish.networks);
+    let signs_own = encryption == Encryption::Required && found.value("ssl") != "on";
+    if signs_own && server.paths.has_user_data() {
+        widenings.push("ssl becomes on, so clients that prefer TLS use it, and hostssl rules apply".to_owned());
     }
+    confirm_changes(runner, server, &widenings, if was_running { &at_start } else { &[] })?;
+    let adds_checksums = manager.is_none() && !found.has_role && may_get_checksums(server)?;
     if let Some(manager) = &manager {
         manager.stop(runner)?;
     }
@@ -83,35 +84,64 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
     machine.prepare(runner)?;
     // The rules that are loaded may admit the role in plain text, or from anywhere, until the reload.
     runner.in_one_piece(|| {
+        let port = server.socket().1;
         if let Some(identity) = wish.identity {
-            identity.install(runner, server, server.socket().1)?;
+            identity.install(runner, server, port)?;
         }
+        let certificate = match encryption {
+            Encryption::Verified { .. } => Some(tls::given_certificate(server, port)),
+            Encryption::Required if signs_own => Some(tls::sign_own(runner, server, &machine.name, port)?),
+            Encryption::Required | Encryption::Optional => None,
+        };
         // Without an address the agent names each primary in turn, and this node is the first.
         let host = wish.address.map_or(machine.name.to_string(), |address| address.to_string());
-        let conninfo = conninfo(&host, server.socket().1, wish.role, &machine.name).map_err(refused)?;
+        let conninfo = conninfo(&host, port, wish.role, &machine.name).map_err(refused)?;
         if was_running {
             remove_settings(runner, server, &["primary_slot_name"])?;
             admit_new_names(runner, server)?;
         }
-        configure(runner, server, (wish.role, &admission.lines), &encryption, &encryption.added_to(&conninfo))?;
+        configure(
+            runner,
+            server,
+            (wish.role, &admission.lines),
+            certificate.as_ref(),
+            &encryption.added_to(&conninfo),
+        )?;
         add_settings(runner, server, &duties.settings(server)?)?;
-        match at_start.is_empty() {
-            true => runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?,
-            false => restart(runner, server)?,
+        if adds_checksums {
+            let enable = server.call("pg_checksums").args(["--enable", "-D"]).arg(&server.paths.data);
+            server.restart_around(runner, "enable data checksums", enable)?;
+        } else if at_start.is_empty() {
+            runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?;
+        } else {
+            restart(runner, server)?;
         }
         create_role(runner, server, wish, found.has_role)
-    })
+    })?;
+    Ok(encryption)
 }
 
-/// Debian's package makes a database without checksums, and they cost least while it is empty.
-fn advise_checksums(runner: &Runner, server: &Server) -> Result<(), Error> {
-    if !server.paths.has_user_data() && server.query("SHOW data_checksums")? == "off" {
-        runner.warn(
-            "this empty database has no data checksums; to have them, stop the server and run pg_checksums --enable \
-             before another node copies it",
-        );
+/// `at_start` are the settings for which its clients would lose their connections.
+fn confirm_changes(runner: &Runner, server: &Server, widenings: &[String], at_start: &[&str]) -> Result<(), Error> {
+    widenings.iter().for_each(|widening| runner.warn(widening));
+    let question = match (widenings.is_empty(), at_start.is_empty()) {
+        (true, true) => return Ok(()),
+        (true, false) => format!("Restart the server, to change {}?", at_start.join(", ")),
+        (false, true) => "Open the server so far?".to_owned(),
+        (false, false) => format!("Open the server so far, and restart it to change {}?", at_start.join(", ")),
+    };
+    if server.paths.has_user_data() { runner.confirm(&question) } else { Ok(()) }
+}
+
+/// Debian's package makes a database without checksums, and they take no time while it is empty. A copy that exists
+/// already would stay without them, and could not be rewound.
+fn may_get_checksums(server: &Server) -> Result<bool, Error> {
+    const HAS_COPIES: &str = "SELECT EXISTS (TABLE pg_replication_slots) OR EXISTS (TABLE pg_stat_replication)";
+    if !server.paths.exists() || server.paths.has_user_data() || !server.instance.program("pg_checksums").exists() {
+        return Ok(false);
     }
-    Ok(())
+    let has_checksums = control::read(&server.instance, soon()).map_err(refused)?.checksums;
+    Ok(!has_checksums && (!server.runs() || server.query(HAS_COPIES)? == "f"))
 }
 
 /// A server that `create` will adopt is spared a second restart for `wal_log_hints`.
@@ -208,7 +238,10 @@ fn plan_access(
         Some(_) => Some(tls_directory(home, port).display().to_string()),
         None => filled_tls_directory(home, port).filter(|it| found.value("ssl_cert_file").starts_with(it.as_str())),
     };
-    let has_tls = directory.is_some() || found.value("ssl") == "on";
+    let has_tls = directory.is_some() || found.value("ssl") == "on" || !wish.plain_text;
+    if has_tls && server.runs() && server.query("SHOW ssl_library")?.is_empty() {
+        return Err(refused("this PostgreSQL was built without TLS; install another build, or give --plain-text"));
+    }
     let request = Request { role: wish.role, networks: wish.networks, host: &machine.names(), has_tls };
     let admission = admit(&found.rules, &request);
     let encryption = match (directory, admission.certificate) {
@@ -233,9 +266,9 @@ fn create_role(runner: &Runner, server: &Server, wish: &Wish<'_>, exists: bool) 
         let create = server.psql().arg(format!("-vrole={}", wish.role)).input(include_str!("role.sql"));
         runner.run("create the replication role", create)?;
     }
-    // The server gets only the verifier, whatever it logs.
+    // The server gets only the verifier. That too would let its reader pose as the server, or guess the password.
     let set = ["-c", "SET password_encryption = 'scram-sha-256'", "-c", &format!(r"\password {}", wish.role)];
-    let set = server.psql().args(set).secret_input(Some(wish.password), |it| format!("{it}\n{it}\n"));
+    let set = server.silent_psql().args(set).secret_input(Some(wish.password), |it| format!("{it}\n{it}\n"));
     runner.run("set the password of the replication role", set)?;
     server.store_password(runner, server.socket().1, wish.role, wish.password)
 }
@@ -268,10 +301,10 @@ fn initdb(server: &Server) -> Call {
 }
 
 /// The settings that must change, given the present values.
-fn lacking(values: &Pairs, encryption: &Encryption) -> Vec<(&'static str, String)> {
+fn lacking(values: &Pairs, certificate: Option<&Certificate>) -> Vec<(&'static str, String)> {
     let mut lacking: Vec<_> = unmet(values).iter().map(|need| (need.name, need.value.to_owned())).collect();
-    if let Encryption::Verified { directory, .. } = encryption {
-        let [certificate, key, _] = TLS_FILES.map(|name| format!("{directory}/{name}"));
+    if let Some(files) = certificate {
+        let [certificate, key] = files.each_ref().map(|file| file.display().to_string());
         let wanted = [("ssl", "on".to_owned()), ("ssl_cert_file", certificate), ("ssl_key_file", key)];
         lacking.extend(wanted.into_iter().filter(|(name, value)| values.get(*name) != Some(value)));
     }
@@ -294,7 +327,7 @@ pub(super) fn configure(
     runner: &Runner,
     server: &Server,
     (role, rules): (&str, &str),
-    encryption: &Encryption,
+    certificate: Option<&Certificate>,
     conninfo: &Conninfo,
 ) -> Result<(), Error> {
     let names = [adoption::names(), vec![CONNINFO, "ssl_key_file", "hba_file"]].concat();
@@ -313,17 +346,24 @@ pub(super) fn configure(
         let append = |before: &[u8]| [&without_lines(before, &earlier), lines.as_bytes()].concat();
         server.edit(runner, &server.paths.config, &lines, append)?;
     }
-    add_settings(runner, server, &lacking(&values, encryption))?;
-    let (conninfo, line) = (conninfo.expose().to_owned(), setting_line(CONNINFO, conninfo.expose()));
-    server.edit(runner, &server.conf_d().join(NODE_FILE), &line, |_| line.clone().into_bytes())?;
+    add_settings(runner, server, &lacking(&values, certificate))?;
+    let [line, shown] = [conninfo, &conninfo.without_secrets()].map(|it| setting_line(CONNINFO, it.expose()));
+    let conninfo = conninfo.expose().to_owned();
+    server.edit(runner, &server.conf_d().join(NODE_FILE), &shown, |_| line.into_bytes())?;
     if runner.is_dry() {
         return Ok(());
     }
 
     let values = server.settings(&names)?;
     let own = (values.get(CONNINFO) != Some(&conninfo)).then_some((CONNINFO, conninfo));
-    for (name, value) in lacking(&values, encryption).into_iter().chain(own) {
-        let alter = server.psql().args(["-c", &format!("ALTER SYSTEM SET {name} = {}", quoted(&value))]);
+    for (name, value) in lacking(&values, certificate).into_iter().chain(own) {
+        let statement = |value: &str| format!("ALTER SYSTEM SET {name} = {};\n", quoted(value));
+        let alter = server.silent_psql().args(["-f", "-"]);
+        let alter = if name == CONNINFO {
+            alter.secret_input(Some(&value), statement)
+        } else {
+            alter.input(&statement(&value))
+        };
         runner.run(&format!("override the {name} that is read after conf.d"), alter)?;
     }
     Ok(())

@@ -17,6 +17,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
 use crate::operator::options::absolute;
 use crate::policy::setup::admission::OWN_NETWORKS;
+use crate::policy::setup::configuration::Encryption;
 use crate::types::NodeName;
 
 /// Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add
@@ -90,9 +91,11 @@ fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error
     }
     let (identity, networks) =
         (arguments.tls.stage(&server.owner)?, if network.is_empty() { &own_networks[..] } else { network });
-    let wish = first::Wish { address: *address, networks, role, password, identity: identity.as_ref() };
-    first::prepare(runner, &machine, &server, &wish)?;
-    Ok(for_the_others(&machine.name, server.socket().1, role, identity.as_ref()))
+    let (identity, plain_text) = (identity.as_ref(), arguments.tls.plain_text);
+    let wish = first::Wish { address: *address, networks, role, password, identity, plain_text };
+    let encryption = first::prepare(runner, &machine, &server, &wish)?;
+    let command = CopyCommand::new(machine.name.as_str(), server.socket().1, Some(role));
+    Ok(for_the_others(&machine.name, command.in_plain_text(encryption == Encryption::Optional), identity))
 }
 
 fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<String, Error> {
@@ -101,18 +104,20 @@ fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<St
     let installed = arguments.location.installed()?;
     let client = Server::at(installed.last().cloned().ok_or_else(|| refused(not_installed(None)))?)?;
     let identity = arguments.tls.stage(&client.owner)?;
-    let source =
-        Source::reach(&client, Login { host, port: *port, role, password: Some(&password) }, identity.as_ref())?;
+    let (login, plain_text) = (Login { host, port: *port, role, password: Some(&password) }, arguments.tls.plain_text);
+    let source = Source::reach(&client, login, identity.as_ref(), plain_text)?;
     let wish = copy::Wish { waldir: waldir.as_deref(), identity: identity.as_ref(), site_address: *address, fetching };
     copy::prepare(runner, &machine, &source, &installed, wish)?;
     Ok(match address {
-        Some(_) => for_the_others(&machine.name, *port, role, identity.as_ref()),
+        Some(_) => {
+            let command = CopyCommand::new(machine.name.as_str(), *port, Some(role)).in_plain_text(plain_text);
+            for_the_others(&machine.name, command, identity.as_ref())
+        }
         None => format!("{} is ready. On the first node: pgbaton create, or pgbaton node add", machine.name),
     })
 }
 
-fn for_the_others(name: &NodeName, port: u16, role: &str, identity: Option<&tls::Identity>) -> String {
-    let command = CopyCommand::new(name.as_str(), port, Some(role));
+fn for_the_others(name: &NodeName, command: CopyCommand, identity: Option<&tls::Identity>) -> String {
     match identity {
         Some(identity) => {
             let command = command.with_files_like(identity.given(), name);

@@ -14,16 +14,15 @@ use super::manager::Manager;
 use super::runner::{Runner, soon};
 use super::server::Server;
 use super::source::{Description, Login, Source, dropping, finishing};
-use super::tls::Identity;
+use super::tls::{self, Certificate, Identity};
 use super::units;
 use crate::instance::address;
-use crate::instance::prepared::tls_directory;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::listening;
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::setup::admission::own_beginnings;
-use crate::policy::setup::configuration::{Encryption, copying_slot, joining_slot};
+use crate::policy::setup::configuration::{authenticates_server, copying_slot, joining_slot};
 use crate::types::{Conninfo, quoted};
 
 const UPSTREAM: [&str; 2] = ["primary_conninfo", "primary_slot_name"];
@@ -51,7 +50,7 @@ pub(super) struct Adoption<'a> {
 
 impl Adoption<'_> {
     pub(super) fn carry_out(&self, runner: &Runner) -> Result<(), Error> {
-        let Adoption { machine, source, server, identity, .. } = self;
+        let Adoption { machine, source, server, .. } = self;
         let Login { port, role, password, .. } = source.login;
         server.check_unmanaged()?;
         server.check_fit()?;
@@ -81,20 +80,39 @@ impl Adoption<'_> {
         runner.writes_in(&server.paths.data);
         machine.prepare(runner)?;
         server.store_password(runner, port, role, password.unwrap_or_default())?;
-        identity.map_or(Ok(()), |identity| identity.install(runner, server, port))?;
+        let certificate = self.certificate(runner, &found)?;
         let conninfo = self.conninfo_for_now();
         let trial =
             conninfo.with("replication", "true").with("application_name", "pgbaton").with("connect_timeout", "10");
+        // It becomes an argument, and the passfile has the password by now.
+        let trial = trial.without(&["password"]);
         runner.run(
             "try the replication role",
             server.call("psql").args(["-Xw", "-c", "IDENTIFY_SYSTEM", "-d", trial.expose()]),
         )?;
-        runner.in_one_piece(|| self.switch(runner, &stream, &rules, &conninfo))?;
+        runner.in_one_piece(|| self.switch(runner, &stream, &rules, certificate.as_ref(), &conninfo))?;
         units::release(server, runner)?;
         let finished = finishing(&copying_slot(&machine.name), &joining_slot(&machine.name));
         runner
             .run(&format!("tell {} that the standby is adopted", source.login.host), source.psql().input(&finished))?;
         self.clear_unused_slots(runner, manager.as_ref())
+    }
+
+    /// Installs the node's certificate, and returns it if the server is to use it instead of its present one.
+    fn certificate(&self, runner: &Runner, found: &Found) -> Result<Option<Certificate>, Error> {
+        let (Adoption { machine, primary, server, .. }, port) = (self, self.source.login.port);
+        if let Some(identity) = self.identity {
+            identity.install(runner, server, port)?;
+            return Ok(Some(tls::given_certificate(server, port)));
+        }
+        // As the primary it would reject the other nodes.
+        let lacks_tls = found.value("ssl") != "on" && authenticates_server(self.conninfo);
+        // A rewind or a clone may bring the primary's configuration, which names the files.
+        if !lacks_tls && !primary.is_self_signed() {
+            return Ok(None);
+        }
+        let files = tls::sign_own(runner, server, &machine.name, port)?;
+        Ok(lacks_tls.then_some(files))
     }
 
     /// Drops those that are known to be the former manager's, and warns of the others.
@@ -234,8 +252,15 @@ impl Adoption<'_> {
     }
 
     /// Commits that depend on this standby wait while it reconnects, so they never have fewer copies.
-    fn switch(&self, runner: &Runner, before: &Stream, rules: &str, conninfo: &Conninfo) -> Result<(), Error> {
-        let (Adoption { machine, source, server, .. }, Login { host, port, role, .. }) = (self, self.source.login);
+    fn switch(
+        &self,
+        runner: &Runner,
+        before: &Stream,
+        rules: &str,
+        certificate: Option<&Certificate>,
+        conninfo: &Conninfo,
+    ) -> Result<(), Error> {
+        let (Adoption { machine, source, server, .. }, Login { host, role, .. }) = (self, self.source.login);
         let slots = [copying_slot(&machine.name), joining_slot(&machine.name)];
         let (slot, former) = (&slots[0], quoted(&before.slot));
         // A new slot begins at the last checkpoint, which a standby that lags has not reached.
@@ -244,15 +269,8 @@ impl Adoption<'_> {
             false => format!("{}SELECT pg_copy_physical_replication_slot({former}, '{slot}');\n", dropping(&slots)),
         };
         runner.run(&format!("have {host} retain WAL in the slot {slot}"), source.psql().input(&retain))?;
-        let encryption = match self.identity {
-            Some(_) => Encryption::Verified {
-                directory: tls_directory(server.owner.home(), port).display().to_string(),
-                is_mutual: false,
-            },
-            None => Encryption::Optional,
-        };
         first::remove_settings(runner, server, &UPSTREAM)?;
-        first::configure(runner, server, (role, rules), &encryption, conninfo)?;
+        first::configure(runner, server, (role, rules), certificate, conninfo)?;
         runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?;
         let streams = runner.wait(&format!("it streams as {role}"), soon().remaining(), || {
             let is_through = self.is_served(machine.name.as_str(), Some(role))?
@@ -266,7 +284,10 @@ impl Adoption<'_> {
                     "ALTER SYSTEM SET primary_conninfo = {conninfo};\nALTER SYSTEM SET primary_slot_name = {slot};\nSELECT pg_reload_conf();\n"
                 )
             };
-            runner.run("let it stream as before", server.psql().secret_input(Some(&before.conninfo), back))?;
+            runner.run(
+                "let it stream as before",
+                server.silent_psql().args(["-f", "-"]).secret_input(Some(&before.conninfo), back),
+            )?;
             runner.run(&format!("drop the slot {slot}"), source.psql().input(&dropping(&slots)))?;
             return Err(Exit::Attention.because(error.message));
         }

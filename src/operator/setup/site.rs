@@ -81,7 +81,7 @@ impl<'a> Other<'a> {
         if TcpStream::connect_timeout(&place, Duration::from_secs(5)).is_err() {
             return Ok(());
         }
-        let command = CopyCommand::new(host, self.server.socket().1, self.conninfo.get("user")).with_address();
+        let command = CopyCommand::like(host, self.server.socket().1, self.conninfo).with_address();
         let cure = format!("for a second site, begin with: {command}");
         match self.reach()?.describe() {
             Ok(other) if other.is_standby => Ok(()),

@@ -12,7 +12,7 @@ use super::tls::Identity;
 use crate::instance::prepared::filled_tls_directory;
 use crate::instance::psql::{self, Format};
 use crate::operator::error::{Error, refused};
-use crate::policy::setup::configuration::Encryption;
+use crate::policy::setup::configuration::{Encryption, SELF_SIGNED};
 use crate::policy::site::upstream::is_for_other_site;
 use crate::types::{Conninfo, from_hex};
 
@@ -60,6 +60,11 @@ pub(super) struct Description {
 }
 
 impl Description {
+    /// Whether its configuration names the certificate that each node makes for itself.
+    pub(super) fn is_self_signed(&self) -> bool {
+        self.key.ends_with(SELF_SIGNED[1]) && self.tls_files.contains(&self.key)
+    }
+
     /// Whether it feeds the other nodes of a standby site that exists already.
     pub(super) fn is_standby_leader(&self) -> bool {
         self.is_standby && self.conninfo.parse().is_ok_and(|conninfo| is_for_other_site(&conninfo))
@@ -88,12 +93,19 @@ const DESCRIBE: &str = "SELECT to_json(it) FROM (SELECT
     to_regproc('pgbaton.configuration_files') IS NOT NULL AS offers_files) AS it";
 
 impl<'a> Source<'a> {
-    /// Logs in. The source's certificate is verified if this node is given an authority, or has one.
-    pub(super) fn reach(client: &'a Server, login: Login<'a>, identity: Option<&Identity>) -> Result<Self, Error> {
+    /// Logs in. The source's certificate is verified if this node is given an authority, or has one. Otherwise
+    /// channel binding proves the source, unless the administrator accepts `plain_text`.
+    pub(super) fn reach(
+        client: &'a Server,
+        login: Login<'a>,
+        identity: Option<&Identity>,
+        plain_text: bool,
+    ) -> Result<Self, Error> {
         let given = identity.map(|it| it.directory().to_owned());
         let directory = given.or_else(|| filled_tls_directory(client.owner.home(), login.port));
         let mut causes = Vec::new();
-        for encryption in Encryption::candidates(directory.as_deref()) {
+        let unverified = if plain_text { Encryption::Optional } else { Encryption::Required };
+        for encryption in Encryption::candidates(directory.as_deref(), unverified) {
             let session = encryption.added_to(&SESSION.parse().map_err(refused)?);
             let source = Source { login, client, session, encryption };
             match source.ask("SELECT") {
@@ -102,6 +114,14 @@ impl<'a> Source<'a> {
             }
         }
         causes.dedup();
+        // libpq's words for a server without TLS, and for a login by another method than SCRAM.
+        if causes.iter().any(|cause| cause.contains("does not support SSL") || cause.contains("channel binding")) {
+            return Err(refused(format!(
+                "{}; if {} has no TLS or no SCRAM, give its cluster both as pgbaton-tls(7) says, or give --plain-text",
+                causes.join("; "),
+                login.host
+            )));
+        }
         Err(login.failed(&causes.join("; ")))
     }
 

@@ -35,7 +35,7 @@ pub(super) fn check_copy(server: &Server, first: &NodeName, conninfo: &Conninfo,
     match server.query(&sql)?.as_str() {
         "t" => Ok(()),
         "" => {
-            let command = CopyCommand::new(first.as_str(), server.socket().1, conninfo.get("user"));
+            let command = CopyCommand::like(first.as_str(), server.socket().1, conninfo);
             let command = command.for_node(node, Some(&server.owner));
             Err(refused(format!("{node} has no copy, or one that is too old; there: {command}")))
         }

@@ -1,15 +1,15 @@
-//! The certificate, key and authority that `node prepare` is given.
+//! The certificate, key and authority that `node prepare` is given, or the self-signed certificate that it makes.
 //!
-//! They are copied to the same place on every node, since the configuration that names them goes from node to node.
+//! They are in the same place on every node, since the configuration that names them goes from node to node.
 
 use std::fs::{self, DirBuilder};
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
-use super::runner::{Runner, soon};
+use super::runner::{Call, Runner, soon};
 use super::server::Server;
-use crate::instance::prepared::tls_directory;
+use crate::instance::prepared::{self_signed_files, tls_directory};
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::TLS_FILES;
 use crate::sys::{Owner, Program, read_untrusted, write_new};
@@ -34,6 +34,34 @@ pub(super) struct Files {
     /// The authority by which the nodes verify each other
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_ca: Option<PathBuf>,
+    /// Make no certificate, and accept a primary without TLS or channel binding
+    #[arg(long, conflicts_with = "tls_cert")]
+    pub(super) plain_text: bool,
+}
+
+/// The files that a server is told to use instead of its own.
+pub(super) type Certificate = [PathBuf; 2];
+
+/// Those that [`Identity::install`] writes.
+pub(super) fn given_certificate(server: &Server, port: u16) -> Certificate {
+    let [certificate, key, _] = TLS_FILES.map(|name| tls_directory(server.owner.home(), port).join(name));
+    [certificate, key]
+}
+
+/// Gives the node a certificate of its own, unless it has one. Nobody verifies it, since channel binding proves the
+/// server; so it may last for as long as the node does.
+pub(super) fn sign_own(runner: &Runner, server: &Server, node: &NodeName, port: u16) -> Result<Certificate, Error> {
+    let files = self_signed_files(server.owner.home(), port);
+    if files.iter().all(|file| file.metadata().is_ok_and(|it| it.len() > 0)) {
+        return Ok(files);
+    }
+    let directory = tls_directory(server.owner.home(), port);
+    runner.run("make room for a certificate", Call::by(&server.owner, "mkdir").args(["-p", "-m700"]).arg(directory))?;
+    let request = Call::by(&server.owner, "openssl")
+        .args(["req", "-x509", "-newkey", "rsa:2048", "-sha256", "-nodes", "-days", "36500"])
+        .args(["-subj", &format!("/CN={node}"), "-addext", &format!("subjectAltName=DNS:{node}")]);
+    runner.run("make a self-signed certificate", request.arg("-out").arg(&files[0]).arg("-keyout").arg(&files[1]))?;
+    Ok(files)
 }
 
 /// The files in a temporary place where postgres can read them, so that they are tried before anything is changed.

@@ -2,7 +2,7 @@
 
 use crate::policy::listening;
 use crate::policy::overview::definition::Pairs;
-use crate::policy::secrets::is_secret;
+use crate::policy::secrets::{is_command, is_secret};
 use crate::types::{Conninfo, ConninfoError, NodeName, SlotName, quoted};
 
 /// A setting that the cluster depends on.
@@ -49,6 +49,9 @@ pub(crate) fn unmet(values: &Pairs) -> Vec<&'static Need> {
 /// A node's certificate, its key and the authority, in the directory that `node prepare` puts them into.
 pub(crate) const TLS_FILES: [&str; 3] = ["server.crt", "server.key", "root.crt"];
 
+/// The certificate and the key that a node makes for itself, in the same directory.
+pub(crate) const SELF_SIGNED: [&str; 2] = ["self-signed.crt", "self-signed.key"];
+
 /// What a node demands of a connection to another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Encryption {
@@ -64,8 +67,9 @@ pub(crate) enum Encryption {
 
 impl Encryption {
     /// The ways to try where no `primary_conninfo` tells. A server that wants no certificate may reject one.
-    pub(crate) fn candidates(directory: Option<&str>) -> Vec<Self> {
-        let Some(directory) = directory else { return vec![Encryption::Optional] };
+    /// Without a `directory`, nothing weaker than `otherwise` is tried: an impostor would just offer no TLS.
+    pub(crate) fn candidates(directory: Option<&str>, otherwise: Self) -> Vec<Self> {
+        let Some(directory) = directory else { return vec![otherwise] };
         [false, true].map(|is_mutual| Encryption::Verified { directory: directory.to_owned(), is_mutual }).to_vec()
     }
 
@@ -82,6 +86,12 @@ impl Encryption {
     }
 }
 
+/// Whether a standby with this `primary_conninfo` makes sure of the server before it proves its password.
+pub(crate) fn authenticates_server(conninfo: &Conninfo) -> bool {
+    conninfo.get("channel_binding") == Some("require")
+        || matches!(conninfo.get("sslmode"), Some("verify-ca" | "verify-full"))
+}
+
 /// What a client needs beside a list of hosts: nobody tells it that its host is lost.
 pub(crate) const FOR_SEVERAL_HOSTS: &str = "connect_timeout=2 keepalives_idle=1 keepalives_interval=1 \
     tcp_user_timeout=5000 target_session_attrs=read-write";
@@ -95,13 +105,20 @@ pub(crate) fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Re
     .parse()
 }
 
-/// Whether a line of a configuration file seems to hold a password or a key.
+/// Whether a line of a configuration file may hold a password or a key. A command takes them in any form, and so may
+/// the setting of an unknown extension.
 pub(crate) fn has_secrets(file: &[u8]) -> bool {
     const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
     let text = String::from_utf8_lossy(file).to_lowercase();
     let settings = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.starts_with("log_line_"));
     let is_suspect = |value: &str| SIGNS.iter().any(|sign| value.contains(sign)) || passes_secret(value);
-    settings.filter_map(|line| line.split_once('\'')).any(|(_, value)| is_suspect(value))
+    let takes_anything = |name: &str| {
+        let is_known = ["pg_stat_statements.", "auto_explain.", "pgbaton."].iter().any(|it| name.starts_with(it));
+        is_command(name) || (name.contains('.') && !is_known)
+    };
+    settings.filter_map(|line| line.split_once('\'')).any(|(name, value)| {
+        is_suspect(value) || (takes_anything(name.trim_matches([' ', '\t', '='])) && !value.starts_with('\''))
+    })
 }
 
 /// Whether a command has an option or a variable with the name of a secret. A path with such a word is none.
@@ -192,6 +209,8 @@ mod tests {
         assert!(has_secrets(b"archive_command = 'put --credentials x %p'"));
         assert!(!has_secrets(b"ssl_key_file = '/etc/server-key.pem'\nprimary_conninfo = 'host=a passfile=/a/.pgpass'"));
         assert!(has_secrets(b"primary_conninfo = 'postgres://r:x@a'"));
+        assert!(has_secrets(b"archive_command = 'curl -u a:b -T %p host'") && has_secrets(b"shop.licence='x'"));
+        assert!(!has_secrets(b"archive_command = ''\npg_stat_statements.track = 'all'"));
         assert!(!has_secrets(
             b"#x = 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
         ));

@@ -29,14 +29,18 @@ fn issue_certificates(lab: &Lab) -> Verdict {
     everywhere(lab, &format!("{ISSUE}\nissue $(uname -n) DNS:$(uname -n),{kind}:192.0.2.100"))
 }
 
-/// Both standbys stream over TLS, and no other way is open to their role.
 fn assert_is_encrypted(lab: &Lab) -> Verdict {
+    assert_is_encrypted_by(lab, "sslmode=verify-full")
+}
+
+/// Both standbys stream over TLS with this demand, and no other way is open to their role.
+pub(super) fn assert_is_encrypted_by(lab: &Lab, demand: &str) -> Verdict {
     lab.wait_for_full_strength()?;
     let (primary, standby) = (lab.primary()?, lab.a_standby()?);
     let encrypted = "select count(*) from pg_stat_replication join pg_stat_ssl using (pid) where ssl";
     wait::until_true("two standbys with TLS", LIMIT, || Ok(lab.sql(&primary, encrypted)? == "2"))?;
     for node in lab.nodes() {
-        assert_says(&lab.sql(&node, "show primary_conninfo")?, &["sslmode=verify-full"])?;
+        assert_says(&lab.sql(&node, "show primary_conninfo")?, &[demand])?;
     }
     let plain = format!(
         "runuser -u postgres -- psql -w 'host={primary} user=replicator dbname=postgres sslmode=disable' -c ''"

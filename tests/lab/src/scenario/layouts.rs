@@ -23,7 +23,7 @@ pub(super) fn red_hat(lab: &Lab) -> Verdict {
     type_in(lab, &packages.replace(" postgresql-contrib", ""), "")?;
     says(lab, "srv1", "pgbaton node prepare --address 192.0.2.100", 107, &["install postgresql-contrib"])?;
     everywhere(lab, "dnf install -y postgresql-contrib")?;
-    walk_through(lab)?;
+    walk_through(lab, " --plain-text")?;
     encrypted::switch_on(lab)
 }
 
@@ -31,7 +31,8 @@ pub(super) fn pgdg(lab: &Lab) -> Verdict {
     install(lab)?;
     let server = format!("postgresql{}-server", lab.plan.postgresql.major);
     type_in(lab, &rhel_packages()?.replace("postgresql-server postgresql-contrib", &server), "")?;
-    walk_through(lab)
+    walk_through(lab, "")?;
+    encrypted::assert_is_encrypted_by(lab, "channel_binding=require")
 }
 
 pub(super) fn rhel_packages() -> Result<String> {
@@ -44,8 +45,9 @@ pub(super) fn rhel_packages() -> Result<String> {
 }
 
 /// The README from its second step on, `hba`, a lost data directory, and a restore after the loss of all.
-fn walk_through(lab: &Lab) -> Verdict {
+fn walk_through(lab: &Lab, options_of_prepare: &str) -> Verdict {
     let readme = readme()?.replace(MAJOR, &lab.plan.postgresql.major.to_string());
+    let readme = readme.replace("pgbaton node prepare", &format!("pgbaton node prepare{options_of_prepare}"));
     let [setup, switchover] = blocks(&readme)?;
     type_in(lab, setup.split_once("\n\n").map_or("", |(_, rest)| rest), "")?;
     assert_is_well(lab)?;

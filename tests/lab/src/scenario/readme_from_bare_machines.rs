@@ -12,6 +12,7 @@ use crate::cluster::created;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
+use crate::harness::operator::assert_says;
 use crate::plan::VIP;
 use crate::{package, paths, transcripts};
 
@@ -46,6 +47,9 @@ pub(super) fn create_cluster(lab: &Lab) -> Result<String> {
 pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
     let switchover = set_up(lab)?;
     created::assert_is_like(&lab.plan, VIP)?;
+    for node in NODES {
+        assert_says(&lab.sql(node, "show data_checksums")?, &["on"])?;
+    }
     let client = lab.writing_client()?;
     client.wait_for_rows(50)?;
 

@@ -202,7 +202,13 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
     says(lab, "srv1", &format!("{first} 192.0.2.99"), 107, &["is in use"])?;
     says(lab, "srv1", &format!("{first} 192.0.2.12"), 107, &["is in use"])?;
     says(lab, "srv1", &format!("{first} 192.0.2.100 --role taken"), 107, &["another password"])?;
-    says(lab, "srv1", &format!("{first} 192.0.2.100"), 64, &["from 'localhost' to '*'", "although line", "add --yes"])?;
+    says(
+        lab,
+        "srv1",
+        &format!("{first} 192.0.2.100"),
+        64,
+        &["from 'localhost' to '*'", "although line", "ssl becomes on", "add --yes"],
+    )?;
     says(lab, "srv1", &format!("{first} 192.0.2.100 --dry-run"), 0, &["CREATE ROLE", "systemctl restart postgresql-"])?;
     assert_says(&lab.sql("srv1", "select to_regrole('replicator') is null")?, &["t"])?;
     kill_at(lab, "srv1", &format!("{first} 192.0.2.100 --yes"), "password of the replication role")?;
@@ -213,7 +219,7 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
         "srv1",
         "head /srv/pg/data/pg_hba.conf",
         0,
-        &["replicator 198.51.100.0/24 reject host replication,postgres"],
+        &["replicator 198.51.100.0/24 reject hostssl replication,postgres"],
     )?;
     everywhere(&only(lab, &FIVE[1..3]), "install -d -o postgres /srv/pg")?;
     says(lab, "srv2", copy, 107, &["the copy needs /srv/spaces/one"])?;
