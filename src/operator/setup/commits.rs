@@ -18,6 +18,9 @@ const NAMES: &str = "synchronous_standby_names";
 /// Set while an agent manages that.
 const OWN_NAMES: &str = "pgbaton.own_standby_names";
 
+/// Without an address to lose, a server that restarts by itself would show commits that no standby has.
+pub(super) const NO_RESTART_AFTER_CRASH: &str = "restart_after_crash=off";
+
 /// The option `--sync`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Mode {

@@ -307,9 +307,8 @@ fn parameters(
     // Adopted standbys name the primary, since the address does not exist yet.
     let needs_name = has_standbys || !first.listens_at_address()?;
     let follow = if needs_name && matches!(layout, Layout::Address(_)) { "promoted" } else { "" };
-    // Without an address to lose, a server that restarts by itself would show commits that no standby has.
     if commits.mode != SyncMode::Off && (needs_name || !matches!(layout, Layout::Address(_))) {
-        settings.set("restart_after_crash=off").map_err(refused)?;
+        settings.set(commits::NO_RESTART_AFTER_CRASH).map_err(refused)?;
     }
     let (host, port) = server.socket();
     let others = [

@@ -7,6 +7,7 @@ use std::net::{IpAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
+use super::commits::{self, NO_RESTART_AFTER_CRASH};
 use super::copy_command::CopyCommand;
 use super::resources::{self, Addition, Layout, site_constraints, ticket_name};
 use super::runner::{Call, Runner, soon};
@@ -23,7 +24,7 @@ use crate::operator::error::{Error, refused};
 use crate::operator::options::Options;
 use crate::policy::setup::configuration::{joining_slot, setting_line, without_lines};
 use crate::policy::setup::membership::permit_change;
-use crate::types::{Conninfo, NodeName, SharedSettings};
+use crate::types::{Conninfo, NodeName, SharedSettings, SyncMode};
 
 /// It marks the first node of a second site, whose `primary_conninfo` names the other site until `create`.
 const SITE_ADDRESS: &str = "pgbaton.site_address";
@@ -150,7 +151,16 @@ pub(super) fn convert(runner: &Runner, options: &Options, address: IpAddr, other
         .confirm("Make this one of two sites? After a loss of all its nodes, it then needs pgbaton site activate.")?;
 
     let mut primitive = Element::new("primitive", &[("id", name)]);
-    for (parameter, value) in Layout::Site(address, other.address).parameters() {
+    let mut parameters = Layout::Site(address, other.address).parameters();
+    if commits::written(definition) != SyncMode::Off {
+        let present = definition.parameters().settings;
+        let mut settings = present.parse::<SharedSettings>().map_err(refused)?;
+        if !settings.values().contains_key("restart_after_crash") {
+            settings.set(NO_RESTART_AFTER_CRASH).map_err(refused)?;
+            parameters.push(("settings", settings.stored(&present)));
+        }
+    }
+    for (parameter, value) in parameters {
         let set = Change::of_parameter(cib, name, parameter, &value).into_set();
         match primitive.children.iter_mut().find(|it| it.get("id") == set.get("id")) {
             Some(same) => same.children.extend(set.children),
