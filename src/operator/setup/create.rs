@@ -336,15 +336,16 @@ fn validate(here: &NodeName, parameters: &[(&str, String)]) -> Result<(), Error>
     agent.run(soon()).map(drop).map_err(|error| refused(format!("the agent does not accept the server: {error}")))
 }
 
-/// What has survived every restart so far, and would not survive this one.
+/// What has survived every restart so far, and would not survive a move of the primary.
 fn check_database(First { server, follows, .. }: &First, arguments: &Arguments) -> Result<(), Error> {
     const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2";
-    const UNLOGGED: &str = "SELECT min(oid::regclass::text) FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'";
+    const UNLOGGED: &str = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind IN ('r', 'S') \
+        ORDER BY relkind DESC, relname LIMIT 1";
     for database in server.query(DATABASES)?.lines().filter(|_| !arguments.empty_unlogged && !follows) {
         let table = server.query_in(database, UNLOGGED)?;
         if !table.is_empty() {
             return Err(refused(format!(
-                "no other node gets the rows of unlogged tables, such as {table} in {database}; use ALTER TABLE ... \
+                "no other node gets unlogged tables and sequences, such as {table} in {database}; use ALTER ... \
                  SET LOGGED, or give --empty-unlogged"
             )));
         }
