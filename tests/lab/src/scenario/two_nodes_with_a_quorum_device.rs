@@ -19,7 +19,7 @@ pub(super) fn two_nodes_with_a_quorum_device(lab: &Lab) -> Verdict {
 
     lab.power_off(&old)?;
 
-    let new = lab.wait_for_another_primary(&old)?;
+    lab.wait_for_another_primary(&old)?;
     client.wait_for_rows(50)?;
     lab.wait_until(&format!("{old} back as a standby"), RETURN_LIMIT, |state| state.unpromoted.contains(&old))?;
     client.stop()?.assert_nothing_lost()?;
