@@ -38,6 +38,7 @@ pub mod site;
 pub mod slots;
 pub(crate) mod standby_health;
 pub mod stream;
+pub(crate) mod subscriptions;
 pub mod succession;
 pub mod sync;
 pub(crate) mod turn;

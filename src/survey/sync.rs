@@ -75,7 +75,7 @@ pub fn warning(node: &Node, session: &Session, before: &Warning, deadline: Deadl
     let commits = warning_of_commit(&value, "in the server's configuration").or_else(|| weak.next());
     let more = Some(weak.count())
         .filter(|more| *more > 0)
-        .map(|more| format!("{more} more such values are in pg_db_role_setting"));
+        .map(|more| format!("{more} more such values are in pg_db_role_setting or pg_subscription"));
     let texts: Vec<_> =
         [commits, more, found.idle_slot.as_deref().map(warning_of_slot)].into_iter().flatten().collect();
     let text = (!texts.is_empty()).then(|| texts.join("; "));

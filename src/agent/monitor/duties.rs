@@ -15,7 +15,7 @@ use crate::agent::steps::election::candidacy;
 use crate::agent::steps::primary::{origin, promotion_history, scoring};
 use crate::agent::steps::server::{liveness, recovery};
 use crate::agent::steps::{
-    archive, follow, login_refused, reachability, report, restored, site, slots, standby, sync, warnings,
+    archive, follow, login_refused, reachability, report, restored, site, slots, standby, subscriptions, sync, warnings,
 };
 use crate::instance::Session;
 use crate::instance::process::processes;
@@ -44,6 +44,8 @@ pub(super) const DUTIES: &[Duty] = &[
     // What follows may need the disk.
     Primary(ALWAYS, Safety(10), MayFail(fail_when_unflushed)),
     Primary(ALWAYS, Safety(20), Reports(|it| sync::upkeep::on_monitor(it.cx, it.session, it.condition.cloned()))),
+    // Right after commits have become synchronous.
+    Primary(ALWAYS, Other, Logs(|it| subscriptions::raise_commits(it.cx, it.session))),
     Primary(ALWAYS, Other, Logs(|it| candidacy::note_here_as_primary(it.cx))),
     Primary(secs(10), Other, Logs(|it| archive::take_over_and_publish(it.cx, it.session, it.every))),
     Primary(ALWAYS, Other, Logs(|it| slots::maintain(it.cx, it.role, it.session))),

@@ -26,6 +26,7 @@ use super::steps::report::notes::ReportNotes;
 use super::steps::server::notes::{ServerNotes, TransitionNotes};
 use super::steps::site::notes::SiteNotes;
 use super::steps::slots::notes::{KeepSizeNotes, SlotNotes};
+use super::steps::subscriptions::notes::SubscriptionNotes;
 use super::steps::sync::notes::{StandbyNamesNotes, SyncNotes};
 use super::steps::warnings::notes::WarningNotes;
 pub(super) use event::Event;
@@ -95,6 +96,7 @@ pub(super) struct Notes {
     pub site: SiteNotes,
     pub slots: SlotNotes,
     pub keep_size: KeepSizeNotes,
+    pub subscriptions: SubscriptionNotes,
     #[serde(flatten)]
     pub sync: SyncNotes,
     #[serde(flatten)]

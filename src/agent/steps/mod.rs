@@ -18,5 +18,6 @@ pub(crate) mod server;
 pub(crate) mod site;
 pub(crate) mod slots;
 pub(crate) mod standby;
+pub(crate) mod subscriptions;
 pub(crate) mod sync;
 pub(crate) mod warnings;

@@ -15,6 +15,7 @@ pub mod row;
 pub mod session;
 pub mod slots;
 pub mod standbys;
+pub(crate) mod subscriptions;
 pub mod sync;
 pub mod temporary_upstream;
 pub mod upstream;

@@ -10,10 +10,12 @@ use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use super::standbys::WRITE_A_RECORD;
+use super::subscriptions;
 use super::upstream::literal;
 use crate::instance::Instance;
 use crate::instance::files::auto_conf::{self, KEPT, NAMES, NOTHING_KEPT, OWN_NAMES};
 use crate::instance::process::procfs::{is_asleep_without_hangup, is_suspended, title};
+use crate::policy::subscriptions::Verdict;
 use crate::policy::sync::default::SetBy;
 use crate::policy::sync::sending::{Look, Sender};
 use crate::sys::{Deadline, Pace};
@@ -208,7 +210,7 @@ pub fn may_set(session: &Session, deadline: Deadline) -> Result<bool, SqlError> 
 pub struct Surroundings {
     /// When the server last read its configuration.
     pub loaded: String,
-    /// The values of `synchronous_commit` for roles and databases, each with whose it is.
+    /// The values of `synchronous_commit` for roles, databases and subscriptions, each with whose it is.
     pub commits: Vec<(String, String)>,
     /// A slot in `synchronized_standby_slots` that is not in use.
     pub idle_slot: Option<String>,
@@ -230,9 +232,12 @@ pub fn surroundings(session: &Session, deadline: Deadline) -> Result<Surrounding
     let whose =
         |row: &Row| row.text("whose").map_or("for a role or database".to_owned(), |it| it.escape_debug().to_string());
     let commit = |row: &Row| Some((row.get("value")?, whose(row)));
+    let mut chosen = subscriptions::of_synchronous_server(session, deadline)?;
+    chosen.retain(|subscription| subscription.verdict() == Verdict::Warn);
+    let chosen = chosen.iter().map(|subscription| (subscription.commit.clone(), subscription.place()));
     Ok(Surroundings {
         loaded: rows.first().and_then(|row| row.get("loaded")).unwrap_or_default(),
-        commits: rows.iter().filter_map(commit).collect(),
+        commits: rows.iter().filter_map(commit).chain(chosen).collect(),
         idle_slot: rows.first().and_then(|row| row.get("idle_slot")),
     })
 }

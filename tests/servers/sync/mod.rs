@@ -4,5 +4,6 @@ mod default;
 mod misconfigured;
 mod promotion;
 mod standby_names;
+mod subscriptions;
 mod waiting_commits;
 mod zones;
