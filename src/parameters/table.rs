@@ -211,13 +211,13 @@ parameters! {
     failover_slots: String => bool {
         parser: one_of(&[("off", false), ("on", true)]),
         expected: "'off' or 'on'",
-        default: Value("off"),
+        default: Value("on"),
         reloadable: true,
         short: "Help logical slots survive a promotion (PostgreSQL 17): `off` or `on`",
-        long: "With `on` the agent keeps `synchronized_standby_slots` in step with the standbys that stream, so that no \
-            logical subscriber gets ahead of them. On a former primary it drops each failover slot that the new one \
-            has, so that the server can copy it. This has no effect before PostgreSQL 17, or without `slots`. See \
-            pgbaton-slots(7) for what PostgreSQL needs.",
+        long: "With `on`, and while the primary has a logical slot with the option `failover`, the agent has the \
+            standbys copy that slot, and keeps `synchronized_standby_slots` in step with them, so that no subscriber \
+            gets ahead of the next primary. Subscribers then wait while no standby streams. This has no effect before \
+            PostgreSQL 17, or without `slots`. See pgbaton-slots(7).",
     }
 
     unlogged: String => UnloggedData {

@@ -9,6 +9,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on fails")]
 
 mod election;
+mod failover_slots;
 mod hba;
 mod kept_wal;
 mod lifecycle;

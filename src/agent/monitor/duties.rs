@@ -61,7 +61,6 @@ pub(super) const DUTIES: &[Duty] = &[
     Standby(ALWAYS, Safety(45), Reports(|it| standby::check_and_repair(it.cx, it.session))),
     // The slots retain what that check has found the archive to lack.
     Standby(ALWAYS, Other, Logs(|it| slots::maintain(it.cx, it.role, it.session))),
-    Standby(ALWAYS, Other, Logs(|it| slots::copies::publish(it.cx, it.session))),
     // The same check, with another upstream and other slots, and with the score that no primary gives there.
     AtStandbySite(ALWAYS, Safety(55), Reports(|it| site::upkeep::follow_and_rank(it.cx, it.session))),
     // Without SQL, a primary cannot see its standbys. It publishes a heartbeat, by which they disqualify themselves.

@@ -137,7 +137,7 @@ attributes! {
         if_newer: IgnoredWithWarning,
     }
 
-    /// How many failover slots a subscriber could use on this standby.
+    /// How many failover slots a subscriber could use on this node.
     SLOT_COPIES: u32 {
         name: Around("pgbaton_slots-", ""),
         place: Private,

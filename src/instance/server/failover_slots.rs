@@ -6,10 +6,11 @@ use super::error::SqlError;
 use super::session::Session;
 use crate::sys::Deadline;
 
-/// The failover slots that a subscriber could use on this server. A standby's copy is temporary until then. No column
-/// is named that an older version lacks.
+/// The failover slots that a subscriber could use on this server. A standby's copy is temporary until then, and a former
+/// primary's own slot has not followed its subscriber. No column is named that an older version lacks.
 pub const READY: &str = "select slot_name as failover_slot from pg_replication_slots slot where not temporary \
-     and to_jsonb(slot) @> '{\"failover\": true, \"invalidation_reason\": null}'";
+     and to_jsonb(slot) @> '{\"failover\": true, \"invalidation_reason\": null}' \
+     and (to_jsonb(slot) @> '{\"synced\": true}' or not pg_is_in_recovery())";
 
 /// On a standby, the slots that were created here when it was the primary.
 const ORIGINALS: &str =
@@ -58,6 +59,15 @@ pub fn drop_original(session: &Session, name: &str, deadline: Deadline) -> Resul
     session.query(&sql, deadline).map(drop)
 }
 
-pub(crate) fn count_ready(session: &Session, deadline: Deadline) -> Result<u32, SqlError> {
-    Ok(u32::try_from(session.query(READY, deadline)?.len()).unwrap_or(u32::MAX))
+/// A new copy is usable only once the primary's slot has passed the point where the copy began. A slot advances at
+/// records of the running transactions (`SnapBuildProcessRunningXacts` in snapbuild.c), and an idle server writes none.
+pub(crate) fn let_slots_advance(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
+    let sql =
+        "select pg_log_standby_snapshot() where exists (select from pg_replication_slots where failover and active)";
+    session.query(sql, deadline).map(drop)
+}
+
+/// Whether the agent's role may do what [`wait_for`] does.
+pub(crate) fn may_set_list(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
+    session.may_alter_system(&["synchronized_standby_slots", "pgbaton.failover_slots"], deadline)
 }

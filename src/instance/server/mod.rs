@@ -13,6 +13,7 @@ pub mod observe;
 pub mod replay;
 pub mod row;
 pub mod session;
+pub(crate) mod slot_copying;
 pub mod slots;
 pub mod standbys;
 pub(crate) mod subscriptions;

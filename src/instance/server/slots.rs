@@ -32,6 +32,14 @@ const QUERY: &str = "select current_setting('server_version_num') as version, \
      to_jsonb(slot) ->> 'invalidation_reason' = 'idle_timeout' as idled_out, \
      current_setting('synchronized_standby_slots', true) as synchronized, checkpoint_lsn, redo_lsn, \
      current_setting('pgbaton.failover_slots', true) = 'on' as names_are_kept, \
+     coalesce(current_setting('effective_wal_level', true), current_setting('wal_level')) = 'logical' as decodes, \
+     current_setting('sync_replication_slots', true) = 'on' as is_copying, \
+     current_setting('recovery_min_apply_delay') <> '0' as is_delayed, \
+     current_setting('is_superuser') = 'on' and current_setting('allow_alter_system', true) = 'on' as may_configure, \
+     to_jsonb(slot) ->> 'failover' = 'true' as is_failover, \
+     to_jsonb(slot) ->> 'synced' = 'true' and pg_is_in_recovery() as is_copy, \
+     not slot.temporary and to_jsonb(slot) ->> 'invalidation_reason' is null \
+     and (to_jsonb(slot) ->> 'synced' = 'true' or not pg_is_in_recovery()) as is_usable, \
      coalesce(slot.xmin, slot.catalog_xmin) is not null as holds_rows \
      from pg_control_checkpoint() left join pg_replication_slots as slot on true";
 
@@ -61,6 +69,25 @@ pub struct SlotFacts {
     pub named: BTreeSet<String>,
     /// Whether the agent has taken that setting over.
     pub names_are_kept: bool,
+    pub(crate) logical: LogicalFacts,
+}
+
+/// What the server reports about failover slots. Before version 17 it has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
+pub(crate) struct LogicalFacts {
+    /// Its WAL allows logical decoding, or it has `sync_replication_slots` on.
+    pub(crate) is_concerned: bool,
+    /// It has `recovery_min_apply_delay`.
+    pub(crate) is_delayed: bool,
+    /// The agent's role is a superuser, and `ALTER SYSTEM` is allowed.
+    pub(crate) may_configure: bool,
+    /// It has a failover slot in any state.
+    pub(crate) has_failover_slot: bool,
+    /// It is a standby, and has a copy of one.
+    pub(crate) has_copies: bool,
+    /// The number of those that a subscriber could use here.
+    pub(crate) usable: u32,
 }
 
 /// Asks for the slots. `None` while a standby has replayed nothing.
@@ -224,7 +251,20 @@ fn facts(rows: &[Row]) -> Option<SlotFacts> {
         slots: rows.iter().filter_map(slot).collect(),
         named: first.text("synchronized").map(listed).unwrap_or_default(),
         names_are_kept: first.is_true("names_are_kept"),
+        logical: logical(first, rows),
     })
+}
+
+fn logical(server: &Row, slots: &[Row]) -> LogicalFacts {
+    let failover: Vec<_> = slots.iter().filter(|row| row.is_true("is_failover")).collect();
+    LogicalFacts {
+        is_concerned: server.is_true("decodes") || server.is_true("is_copying"),
+        is_delayed: server.is_true("is_delayed"),
+        may_configure: server.is_true("may_configure"),
+        has_failover_slot: !failover.is_empty(),
+        has_copies: failover.iter().any(|row| row.is_true("is_copy")),
+        usable: failover.iter().map(|row| u32::from(row.is_true("is_usable"))).sum(),
+    }
 }
 
 fn checkpoint(row: &Row) -> Option<Checkpoint> {
@@ -269,7 +309,8 @@ mod tests {
         ];
         Row::with(
             &[&server, values].concat(),
-            "bound slot_name active_pid restart_lsn lost revoked idled_out names_are_kept",
+            "bound slot_name active_pid restart_lsn lost revoked idled_out names_are_kept decodes is_copying is_delayed \
+             may_configure is_failover is_copy is_usable",
         )
     }
 

@@ -7,7 +7,6 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::silence_kind::SilenceKind;
-use crate::policy::slots::failover::FIRST_VERSION;
 use crate::types::{Follow, NodeName, Rejoin, quoted};
 
 pub(crate) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -98,9 +97,10 @@ fn denied(facts: &Facts, answer: &str, sheet: &mut Sheet) {
 pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("failover_slots")?;
     let (lasting, others) = (get(answer, "failover_slots"), get(answer, "local_slots"));
-    let is_wanted = facts.parameters.failover_slots() == Ok(true);
     let invalid = get(answer, "invalid_slots");
-    only_if(is_wanted || [lasting, others, invalid] != [""; 3])?;
+    let is_on_a_standby =
+        facts.servers.iter().any(|(_, it)| it.as_ref().is_ok_and(|it| !get(it, "failover_slots").is_empty()));
+    only_if(is_on_a_standby || [lasting, others, invalid] != [""; 3])?;
     if !invalid.is_empty() {
         sheet.warn(format!("{primary} has invalidated these logical slots: {invalid}; drop them, and subscribe anew"));
     }
@@ -111,21 +111,18 @@ pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
         ));
     }
     frozen_copies(facts, primary, others, sheet);
-    let version = major(get(answer, "version"));
-    if is_wanted && version < FIRST_VERSION {
-        sheet.warn(format!("failover_slots=on has no effect on PostgreSQL {version}; upgrade to {FIRST_VERSION}"));
-    } else if is_wanted || !lasting.is_empty() {
-        slot_sync_settings(facts, version, sheet);
-        slot_copies(facts, lasting, sheet);
-        if get(answer, "synchronized_standby_slots").is_empty() {
-            let text = format!(
-                "synchronized_standby_slots is empty on {primary}, so a subscriber may be ahead of the next primary"
-            );
-            match is_wanted {
-                true => _ = sheet.warn(format!("{text}; the agent needs slots, and a superuser as pguser")),
-                false => _ = sheet.note(format!("{text}; set the parameter failover_slots=on")),
-            }
-        }
+    if !lasting.is_empty() {
+        slot_sync_settings(facts, major(get(answer, "version")), sheet);
+    }
+    slot_copies(facts, lasting, sheet);
+    if !lasting.is_empty() && get(answer, "synchronized_standby_slots").is_empty() {
+        let cure = match facts.parameters.failover_slots() {
+            Ok(true) => "the agent needs slots, and a superuser as pguser",
+            Ok(false) | Err(_) => "set the parameter failover_slots=on",
+        };
+        sheet.note(format!(
+            "synchronized_standby_slots is empty on {primary}, so a subscriber may be ahead of the next primary; {cure}"
+        ));
     }
     Ok(())
 }

@@ -49,6 +49,12 @@ fn is_pressed(view: &View<'_>) -> bool {
     view.role == Role::Primary && view.volume.is_some() && !has_space(view)
 }
 
+/// Whether a list that the agent has not taken over names its slots. The administrator has then chosen the standbys, and
+/// the agent would weaken that by leaving out one that is away.
+pub(crate) fn is_kept_by_hand(named: &BTreeSet<String>) -> bool {
+    named.iter().any(|name| SlotName::recognized(name).is_some())
+}
+
 /// What is left of the list when the agent gives it back.
 #[must_use]
 pub fn of_the_administrator(named: &BTreeSet<String>) -> BTreeSet<String> {

@@ -1,5 +1,6 @@
 //! Replication slots.
 
+pub(crate) mod copying;
 pub mod failover;
 pub mod hold;
 pub(crate) mod keep_size;

@@ -181,7 +181,7 @@ fn judge_by(
     barred.extend(reachability::without_score(&notes.reachability));
     let end = sending.end;
     let view = View { own, end, connected: &counted, scores: &scores, missing_for: &away_for, maxlag, barred: &barred };
-    let mut priorities = copies::refresh_priorities(cx, &mut notes.slots);
+    let mut priorities = copies::priorities(cx, &notes.slots);
     // Wrong results weigh more than a lost slot, or the administrator's preference.
     let unlike = notes.warnings.other_collations();
     if !unlike.is_empty() {

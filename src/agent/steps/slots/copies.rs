@@ -1,44 +1,74 @@
-//! With `failover_slots=on`, each standby publishes how many of them it could serve, and the primary ranks it by that.
+//! Each node publishes how many failover slots it could serve. The standbys learn from that that there are any, and the
+//! primary ranks them by it.
 
 use std::time::Duration;
 
+use super::keeper::{Keeper, QUESTION, failed_lately, note_failure};
 use super::notes::SlotNotes;
 use crate::agent::context::Context;
 use crate::agent::notes::Timer;
 use crate::cluster::scores;
-use crate::instance::Session;
+use crate::instance::SqlError;
 use crate::instance::server::failover_slots;
-use crate::types::Priorities;
+use crate::types::{Priorities, Role};
 
-const BETWEEN_READS: Duration = Duration::from_secs(10);
-const QUESTION: Duration = Duration::from_secs(1);
+const BETWEEN_READS: Duration = Duration::from_secs(5);
+const HASTEN: &str = "hasten the copies of the failover slots";
 
-/// For a standby's monitor. After a failure the next one tries again.
-pub(crate) fn publish(cx: &Context, session: &Session) {
-    if cx.request.parameters.failover_slots() != Ok(true) {
-        return;
-    }
-    let deadline = cx.deadline().at_most(QUESTION);
-    let Ok(count) = failover_slots::count_ready(session, deadline) else { return };
-    if cx.notes.load().slots.published_copies == Some(count) {
-        return;
-    }
-    match scores::publish_slot_copies(cx.cluster(), count, deadline) {
-        Ok(()) => cx.notes.change(|notes| notes.slots.published_copies = Some(count)),
-        Err(error) => log::warn!("cannot publish that this standby has the failover slots: {error}"),
-    }
-}
-
-/// The administrator's priorities, behind the number of slots. Notes what it has read.
-pub(crate) fn refresh_priorities(cx: &Context, notes: &mut SlotNotes) -> Priorities {
-    let priorities = cx.request.parameters.failover_priority().unwrap_or_default();
-    if cx.request.parameters.failover_slots() != Ok(true) {
-        return priorities;
-    }
-    if notes.copies_read.is_none_or(|read| read.has_run(BETWEEN_READS)) {
-        if let Ok(copies) = scores::read_slot_copies(cx.cluster(), cx.deadline().at_most(QUESTION)) {
-            (notes.copies, notes.copies_read) = (copies.into_iter().collect(), Some(Timer::now()));
+/// Publishes this node's number, and notes the others' where they matter: on a primary that has failover slots, and on
+/// a standby that has none. After a failure the next monitor tries again.
+pub(super) fn exchange(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
+    let count = keeper.facts.logical.usable;
+    if keeper.notes.published_copies != Some(count) {
+        match scores::publish_slot_copies(keeper.cluster, count, keeper.deadline.at_most(QUESTION)) {
+            Ok(()) => keeper.notes.published_copies = Some(count),
+            Err(error) => log::warn!("cannot publish how many failover slots this node has: {error}"),
         }
     }
-    priorities.after_slots(&notes.copies)
+    match role {
+        Role::Primary if count == 0 => keeper.notes.copies.clear(),
+        Role::Primary => {
+            if refresh(keeper) && keeper.notes.copies.values().any(|copies| *copies < count) {
+                return hasten(keeper);
+            }
+        }
+        Role::Standby if count == 0 => drop(refresh(keeper)),
+        Role::Standby => {}
+    }
+    Ok(())
+}
+
+/// Returns whether the numbers were read just now.
+fn refresh(keeper: &mut Keeper<'_>) -> bool {
+    if keeper.notes.copies_read.is_some_and(|read| !read.has_run(BETWEEN_READS)) {
+        return false;
+    }
+    let Ok(mut copies) = scores::read_slot_copies(keeper.cluster, keeper.deadline.at_most(QUESTION)) else {
+        return false;
+    };
+    copies.retain(|(node, _)| *node != keeper.own);
+    (keeper.notes.copies, keeper.notes.copies_read) = (copies.into_iter().collect(), Some(Timer::now()));
+    true
+}
+
+fn hasten(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
+    if !keeper.facts.logical.may_configure || failed_lately(keeper, HASTEN) {
+        return Ok(());
+    }
+    match failover_slots::let_slots_advance(keeper.session, keeper.deadline) {
+        Err(SqlError::Refused(words)) => note_failure(&mut keeper.notes, HASTEN, &words),
+        result => result?,
+    }
+    Ok(())
+}
+
+/// Whether this node has a failover slot, or another one has said so.
+pub(super) fn any_exist(keeper: &Keeper<'_>) -> bool {
+    keeper.facts.logical.has_failover_slot || keeper.notes.copies.values().any(|count| *count > 0)
+}
+
+/// The administrator's priorities, behind the number of slots.
+pub(crate) fn priorities(cx: &Context, notes: &SlotNotes) -> Priorities {
+    let priorities = cx.request.parameters.failover_priority().unwrap_or_default();
+    if cx.request.parameters.failover_slots() == Ok(true) { priorities.after_slots(&notes.copies) } else { priorities }
 }

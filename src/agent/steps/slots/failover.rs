@@ -5,10 +5,62 @@ use std::collections::BTreeSet;
 use super::keeper::{Keeper, QUESTION, failed_lately, note_failure};
 use crate::instance::SqlError;
 use crate::instance::peer::{Route, SQL};
-use crate::instance::server::failover_slots;
+use crate::instance::server::{failover_slots, slot_copying, upstream};
+use crate::policy::slots::copying::{self, Need, SETTINGS, Step};
+use crate::policy::slots::failover::is_kept_by_hand;
+use crate::types::Role;
 
 const SET: &str = "set synchronized_standby_slots";
 const REPLACE: &str = "replace the failover slots that this node had as the primary";
+const COPY: &str = "have this node copy the failover slots";
+const CONFIGURE: &str = "change hot_standby_feedback and sync_replication_slots";
+
+/// Whether the list is not the administrator's own work, and the agent's role may change it.
+pub(super) fn may_take_list_over(keeper: &Keeper<'_>) -> Result<bool, SqlError> {
+    Ok(!is_kept_by_hand(&keeper.facts.named) && failover_slots::may_set_list(keeper.session, keeper.deadline)?)
+}
+
+/// Switches on what a standby needs to copy failover slots, or takes that back.
+pub(super) fn keep_copying(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Result<(), SqlError> {
+    let facts = keeper.facts.logical;
+    if !facts.may_configure || failed_lately(keeper, CONFIGURE) {
+        return Ok(());
+    }
+    let need = if is_wanted && !facts.is_delayed { ability(keeper, role)? } else { Need::Nothing };
+    let settings = slot_copying::read(keeper.session, keeper.deadline)?;
+    let steps = copying::next(settings, need, facts.has_copies);
+    log::debug!("verdict on {SETTINGS:?}: {steps:?}, from {settings:?}, {need:?} and {facts:?}");
+    if steps == [Step::Keep; 2] {
+        return Ok(());
+    }
+    match slot_copying::change(keeper.session, steps, keeper.deadline) {
+        Err(SqlError::Refused(words)) => note_failure(&mut keeper.notes, CONFIGURE, &words),
+        Err(error) => return Err(error),
+        Ok(()) => SETTINGS.into_iter().zip(steps).for_each(|(name, step)| tell(keeper, name, step)),
+    }
+    Ok(())
+}
+
+fn tell(keeper: &mut Keeper<'_>, name: &str, step: Step) {
+    match step {
+        Step::Keep => {}
+        Step::Write => log::info!("set {name} to on, so that standbys copy the failover slots"),
+        Step::Remove => log::info!("removed the agent's {name}: no failover slot needs it, or your own values apply"),
+        Step::Reload => note_failure(&mut keeper.notes, CONFIGURE, "the server has not taken them yet; see its log"),
+    }
+}
+
+/// A standby that is told to copy, and cannot, fills the server's log.
+fn ability(keeper: &mut Keeper<'_>, role: Role) -> Result<Need, SqlError> {
+    let conninfo = upstream::read(keeper.session, keeper.deadline)?.and_then(|upstream| upstream.conninfo.ok());
+    if conninfo.is_none_or(|conninfo| conninfo.get("dbname").is_none()) {
+        if role == Role::Standby {
+            note_failure(&mut keeper.notes, COPY, "primary_conninfo has no dbname; add dbname=postgres");
+        }
+        return Ok(Need::Unable);
+    }
+    Ok(if role == Role::Standby && keeper.facts.primary_slot_name.is_empty() { Need::Unable } else { Need::Copies })
+}
 
 /// Makes this the list of the slots that logical subscribers wait for.
 pub(super) fn keep_list(keeper: &mut Keeper<'_>, wanted: &BTreeSet<String>, is_kept: bool) -> Result<(), SqlError> {

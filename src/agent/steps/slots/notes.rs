@@ -41,9 +41,9 @@ pub(crate) struct SlotNotes {
     pub(super) written_name: Option<(String, String)>,
     /// What could not be done, with the time of the last try.
     pub(super) refused: BTreeMap<String, Timer>,
-    /// The number of usable failover slots that this standby has published.
+    /// The number of usable failover slots that this node has published.
     pub(super) published_copies: Option<u32>,
-    /// That of each standby, and when this primary has read them.
+    /// That of each other node, and when they were read.
     pub(super) copies: BTreeMap<NodeName, u32>,
     #[serde(rename = "copies_read_ms")]
     pub(super) copies_read: Option<Timer>,

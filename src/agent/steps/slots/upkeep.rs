@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::keeper::{self, Connection, Keeper, Surroundings, note_failure};
 use super::notes::SlotNotes;
-use super::{failover, orders, senders};
+use super::{copies, failover, orders, senders};
 use crate::agent::context::Context;
 use crate::agent::notes::Timer;
 use crate::cluster::wal_retention;
@@ -67,7 +67,7 @@ fn try_to_maintain(cx: &Context, role: Role, session: &Session, notes: &mut Slot
         unarchived: cx.notes.load().archiving.retained_from(),
     };
     let for_subscribers = cx.request.parameters.failover_slots().unwrap_or(keeper.facts.names_are_kept);
-    let result = serve_subscribers(&mut keeper, role, used && for_subscribers && cx.standby_site().is_none())
+    let result = serve_subscribers(&mut keeper, role, for_subscribers && cx.standby_site().is_none(), used)
         .and_then(|()| keep(&mut keeper, role, used));
     *notes = keeper.notes;
     result.map_err(Failure::of)
@@ -122,11 +122,27 @@ pub(crate) fn finish_withdrawing_hold(cx: &Context, withdrawing: Option<Running>
     }
 }
 
-/// Keeps `synchronized_standby_slots` in step with the slots, or gives it back.
-fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Result<(), SqlError> {
-    if keeper.facts.version < FIRST_VERSION || !(is_wanted || keeper.facts.names_are_kept) {
+/// Has the standbys copy the failover slots, and keeps their subscribers behind them. Undoes that when there are none.
+fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_on: bool, used: bool) -> Result<(), SqlError> {
+    if keeper.facts.version < FIRST_VERSION || !(keeper.facts.logical.is_concerned || keeper.facts.names_are_kept) {
         return Ok(());
     }
+    if is_on {
+        copies::exchange(keeper, role)?;
+    }
+    let is_wanted = is_on && used && copies::any_exist(keeper);
+    // The list comes first, so that a standby with a usable copy always has one for its promotion.
+    if keeper.facts.names_are_kept || (is_wanted && failover::may_take_list_over(keeper)?) {
+        keep_awaited(keeper, role, is_wanted)?;
+    }
+    if is_wanted && keeper.facts.streaming && keeper.facts.logical.has_failover_slot {
+        failover::replace_originals(keeper)?;
+    }
+    failover::keep_copying(keeper, role, is_wanted)
+}
+
+/// Keeps `synchronized_standby_slots` in step with the slots, or gives it back.
+fn keep_awaited(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Result<(), SqlError> {
     let volume = keeper::check_volume(keeper.instance, &mut keeper.notes);
     let view = View { volume, ..view(keeper, role) };
     let list = if is_wanted { awaited(&view) } else { of_the_administrator(view.named) };
@@ -138,7 +154,7 @@ fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Re
     failover::keep_list(keeper, &list, is_wanted)?;
     // The agent's own list keeps no slot from being given up.
     keeper.facts.named.clear();
-    if is_wanted && keeper.facts.streaming { failover::replace_originals(keeper) } else { Ok(()) }
+    Ok(())
 }
 
 fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError> {

@@ -17,7 +17,7 @@ const IS_COPIED: &str = "select synced and not temporary from pg_replication_slo
 const AWAITED: &str = "show synchronized_standby_slots";
 
 pub(crate) fn survives(lab: &Lab) -> Verdict {
-    prepare_as_the_doctor_says(lab)?;
+    prepare_as_the_manual_says(lab)?;
     // A single-user server has created the table, so it has a system table's number and would not be published.
     lab.sql("srv1", "drop table lab.rows; set role client; create table lab.rows (client integer, n bigint)")?;
     let client = lab.writing_client()?;
@@ -50,7 +50,7 @@ pub(crate) fn survives(lab: &Lab) -> Verdict {
 
 /// Both standbys have all WAL, and only the one with the lower priority has a copy of the slot.
 pub(crate) fn slot_is_preferred(lab: &Lab) -> Verdict {
-    prepare_as_the_doctor_says(lab)?;
+    prepare_as_the_manual_says(lab)?;
     lab.set_parameter("failover_priority", "srv2=9")?;
     lab.sql("srv2", "alter system set sync_replication_slots = off")?;
     lab.sql("srv2", "select pg_reload_conf()")?;
@@ -82,17 +82,13 @@ fn score(all: &str, node: &str) -> Option<i64> {
     all.lines().find(|line| line.contains(&format!("host=\"{node}\"")))?.split('"').nth(5)?.parse().ok()
 }
 
-fn prepare_as_the_doctor_says(lab: &Lab) -> Verdict {
-    lab.set_parameter("failover_slots", "on")?;
-    lab.wait_for_findings("srv1", &["has no dbname", "the agent needs slots"])?;
+fn prepare_as_the_manual_says(lab: &Lab) -> Verdict {
     for node in lab.nodes() {
         lab.run(&node, &["sed", "-i", "s/user=replicator/& dbname=postgres/", crate::node::disk::NODE_CONF])?;
     }
     let settings = "max_slot_wal_keep_size=1GB wal_level=logical";
     lab.expect("srv1", &format!("pgbaton settings set --yes {settings} && pgbaton restart --pending --yes"), &[0])?;
     lab.wait_for_full_strength()?;
-    lab.wait_for_findings("srv1", &["sync_replication_slots is off", "hot_standby_feedback is off"])?;
-    lab.expect("srv1", "pgbaton settings set --yes sync_replication_slots=on hot_standby_feedback=on", &[0])?;
     if lab.primary()? != "srv1" {
         lab.switch_over_to("srv1")?;
     }
