@@ -166,9 +166,10 @@ pub fn last_words(instance: &Instance, server: &Launched) -> String {
     let (data, before) = (instance.data_directory().to_owned(), server.collected.clone());
     let collected =
         || as_owner::run(instance, move || collected(&data, before), Deadline::after(READING)).unwrap_or_default();
-    server_log::failure(&own).unwrap_or_else(|| {
+    server_log::failure_of_server(&own).unwrap_or_else(|| {
         let all = format!("{own}\n{}", collected());
-        server_log::failure(&all).or_else(|| server_log::last_sign(&all)).unwrap_or("it wrote nothing".to_owned())
+        let cause = server_log::failure_of_server(&all).or_else(|| server_log::last_sign(&all));
+        cause.unwrap_or("it logged no cause".to_owned())
     })
 }
 

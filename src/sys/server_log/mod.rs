@@ -1,12 +1,32 @@
 //! Finds the cause of a failure in what PostgreSQL has logged, in any of its formats and with any `log_line_prefix`.
+//!
+//! The cause goes into exit reasons and attributes, and so into the logs of all nodes. It must therefore quote nothing
+//! that a client has sent.
 
-use serde_json::Value;
+pub(crate) mod formats;
+
+use formats::Record;
 
 /// In English, and where translations differ.
-const ERRORS: [&str; 8] = ["FATAL", "PANIC", "ERROR", "FATALE", "FATALT", "PANIK", "ВАЖНО", "ПАНИКА"];
+const ERRORS: [&str; 14] = [
+    "FATAL",
+    "PANIC",
+    "ERROR",
+    "FATALE",
+    "FATALT",
+    "PANICO",
+    "PANIK",
+    "ВАЖНО",
+    "ПАНИКА",
+    "ФАТАЛЬНО",
+    "ПАНІКА",
+    "ფატალური",
+    "致命错误",
+    "치명적오류",
+];
 
-/// The labels of lines that continue a message, and say more about its cause.
-const DETAILS: [&str; 3] = ["DETAIL", "CONTEXT", "HINT"];
+/// The labels of lines that continue a message.
+const DETAILS: [&str; 4] = ["DETAIL", "CONTEXT", "HINT", "STATEMENT"];
 
 /// Errors that only sum up. Their cause was logged just before, at the level `LOG`.
 /// The last two are the same in all translations.
@@ -16,7 +36,8 @@ const SUMMARIES: [&str; 5] = ["could not create any", "no socket created", "cont
 const ROUTINE: [&str; 2] = ["starting PostgreSQL", "skipping missing"];
 
 /// Errors that end no server: those of clients that come too early, and of a WAL receiver.
-const HARMLESS: [&str; 7] = [
+const HARMLESS: [&str; 8] = [
+    "connection to client lost",
     "no pg_hba.conf entry",
     "pg_hba.conf rejects",
     "the database system is",
@@ -46,14 +67,34 @@ const LONGEST: usize = 400;
 /// The room for the level before a message, and for the parentheses around a detail.
 const FRAME: usize = 16;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Message {
     level: String,
     text: String,
     details: Vec<String>,
+    has_statement: bool,
 }
 
 impl Message {
+    /// Returns whether it is kept. The detail of a process's end is its query, and a context may quote rows, unless it
+    /// is a record of the WAL or a line of a file.
+    fn add(&mut self, label: &str, text: String) -> bool {
+        self.has_statement |= label == "STATEMENT" && !text.is_empty();
+        let is_own = match label {
+            "CONTEXT" => text.starts_with("WAL") || text.starts_with("line ") || text.contains(".conf"),
+            "STATEMENT" => false,
+            _ => !self.text.contains("(PID "),
+        };
+        let is_kept = is_own && !text.is_empty();
+        self.details.extend(is_kept.then_some(text));
+        is_kept
+    }
+
+    /// An `ERROR` ends only a statement, and a line with an unknown label may be that statement.
+    fn is_of_server(&self) -> bool {
+        !self.has_statement && !matches!(self.level.as_str(), "ERROR" | "")
+    }
+
     /// Of a long detail or hint it has the whole sentences that fit.
     fn in_full(&self) -> String {
         let mut text = self.text.clone();
@@ -71,7 +112,8 @@ impl Message {
     }
 
     fn is_end_of_process(&self) -> bool {
-        ["terminated by signal", "exited with exit code"].iter().any(|end| self.text.contains(end))
+        let ends = [") was terminated by signal", ") exited with exit code"];
+        self.text.split_once(" (PID ").is_some_and(|(_, rest)| ends.iter().any(|end| rest.contains(end)))
     }
 
     /// From version 16 on, `could not load pg_hba.conf` has the path of `hba_file`.
@@ -80,9 +122,17 @@ impl Message {
     }
 }
 
-/// The last error, with its cause first.
-pub(crate) fn failure(log: &str) -> Option<String> {
-    let all = messages(log);
+/// The last error in a program's output, with its cause first.
+pub(crate) fn failure(output: &str) -> Option<String> {
+    last_error(&messages(output))
+}
+
+/// The same for the log of a server that may have had clients.
+pub(crate) fn failure_of_server(log: &str) -> Option<String> {
+    last_error(&of_server(log))
+}
+
+fn last_error(all: &[Message]) -> Option<String> {
     let at = all.iter().rposition(Message::is_error)?;
     let error = format!("{}: {}", all[at].level, all[at].in_full());
     let cause =
@@ -95,26 +145,24 @@ pub(crate) fn failure(log: &str) -> Option<String> {
 
 /// Why a server has exited by itself, if its log ends with that. An earlier error may be any client's.
 pub(crate) fn cause_of_exit(log: &str) -> Option<String> {
-    let all = messages(log);
+    let all = of_server(log);
     let at = all.iter().rposition(|it| it.is_end_of_process() || it.text.starts_with(ROUTINE[0]))?;
     let is_fatal = |it: &Message| it.text.starts_with("startup process") || it.text.contains("terminated by signal");
     let end = all.get(at).filter(|it| it.is_end_of_process() && is_fatal(it) && all.len() - at <= LINES_OF_SHUTDOWN)?;
-    let error = all[at.saturating_sub(2)..at].iter().rfind(|it| it.is_error() && it.level != "ERROR");
+    let error = all[at.saturating_sub(2)..at].iter().rfind(|it| it.is_error());
     Some(shortened(&error.map_or_else(|| end.in_full(), |error| format!("{}: {}", error.level, error.in_full()))))
 }
 
-/// For a log without an error: the end of a process, else what was printed before logging began, else the last message.
+/// For a log without an error: the end of a process, else what was printed before logging began.
 pub(crate) fn last_sign(log: &str) -> Option<String> {
-    let all = messages(log);
-    let plain = || {
-        let lines = log.lines().filter(|line| message(line).is_none()).skip_while(|line| !line.contains("postgres: "));
-        // Where the control file cannot be opened, the cause is in the third line.
-        let cause = lines.clone().find_map(|line| line.strip_prefix("but "));
-        cause.or_else(|| lines.clone().next()).map(str::to_owned)
-    };
-    let found = all.iter().rfind(|it| it.is_end_of_process()).map(Message::in_full).or_else(plain);
-    let found = found.or_else(|| Some(all.last()?.in_full())).or_else(|| log.trim().lines().next().map(str::to_owned));
-    found.as_deref().map(shortened)
+    if let Some(end) = of_server(log).iter().rfind(|it| it.is_end_of_process()) {
+        return Some(shortened(&end.in_full()));
+    }
+    let early = log.lines().take_while(|line| message(line).is_none()).filter(|line| !line.trim().is_empty());
+    let lines = early.clone().skip_while(|line| !line.contains("postgres: "));
+    // Where the control file cannot be opened, the cause is in the third line.
+    let cause = lines.clone().find_map(|line| line.strip_prefix("but "));
+    cause.or_else(|| lines.clone().next()).or_else(|| early.clone().next()).map(shortened)
 }
 
 /// Why a recovery towards a target has failed.
@@ -146,7 +194,7 @@ pub(crate) fn end_of_recovery(log: &str) -> Option<EndOfRecovery> {
 pub(crate) fn receivers_failure(log: &str) -> Option<String> {
     let is_failure = |it: &Message| OF_RECEIVER.iter().any(|words| it.text.contains(words));
     let is_success = |it: &Message| it.text.contains("started streaming WAL");
-    let last = messages(log).into_iter().rfind(|it| is_failure(it) || is_success(it))?;
+    let last = of_server(log).into_iter().rfind(|it| is_failure(it) || is_success(it))?;
     is_failure(&last).then(|| shortened(&last.in_full()))
 }
 
@@ -154,64 +202,53 @@ fn shortened(text: &str) -> String {
     text.trim().chars().take(LONGEST).collect()
 }
 
+/// Without those of clients' statements, as far as their label or their English beginning tells.
+fn of_server(log: &str) -> Vec<Message> {
+    let is_logged = |it: &Message| ["statement: ", "duration: ", "execute "].iter().any(|s| it.text.starts_with(s));
+    messages(log).into_iter().filter(|it| it.is_of_server() && !is_logged(it)).collect()
+}
+
 fn messages(log: &str) -> Vec<Message> {
     let mut all: Vec<Message> = Vec::new();
     let mut is_in_detail = false;
     for line in log.lines() {
         // The further lines of a text begin with a tab.
-        let detail = all.last_mut().and_then(|last| last.details.last_mut()).filter(|_| is_in_detail);
-        if let Some((detail, rest)) = detail.zip(line.strip_prefix('\t')) {
-            *detail += &format!(" {}", rest.trim());
+        if let Some(rest) = line.strip_prefix('\t') {
+            if let Some(detail) = all.last_mut().and_then(|last| last.details.last_mut()).filter(|_| is_in_detail) {
+                *detail += &format!(" {}", rest.trim());
+            }
             continue;
         }
         let Some(found) = message(line) else { continue };
-        is_in_detail = DETAILS.contains(&found.level.as_str());
-        match all.last_mut().filter(|_| is_in_detail) {
-            Some(last) => last.details.push(found.text),
-            None => all.push(found),
+        is_in_detail = false;
+        match all.last_mut() {
+            Some(last) if DETAILS.contains(&found.level.as_str()) => is_in_detail = last.add(&found.level, found.text),
+            None if DETAILS.contains(&found.level.as_str()) => {}
+            _ => all.push(found),
         }
     }
     all
 }
 
 fn message(line: &str) -> Option<Message> {
-    of_json(line).or_else(|| of_csv(line)).or_else(|| of_text(line))
+    formats::of_json(line).or_else(|| formats::of_csv(line)).map(of_record).or_else(|| of_text(line))
 }
 
-/// Two blanks follow the level. With `log_error_verbosity = verbose`, the SQLSTATE comes next.
+/// Two blanks follow the level.
 fn of_text(line: &str) -> Option<Message> {
     let (prefix, text) = line.split_once(":  ")?;
     // A prefix need not end with a blank.
     let known = ERRORS.into_iter().chain(DETAILS).chain(["LOG"]).find(|level| prefix.trim_end().ends_with(level));
-    let text = text.split_once(": ").filter(|(code, _)| is_sqlstate(code)).map_or(text, |(_, text)| text);
-    Some(Message { level: known.unwrap_or_default().to_owned(), text: text.to_owned(), details: Vec::new() })
+    let (level, text) = (known.unwrap_or_default().to_owned(), formats::without_sqlstate(text).to_owned());
+    Some(Message { level, text, ..Message::default() })
 }
 
-/// The level is followed by the SQLSTATE, message, detail, hint, a query, its position, and the context.
-fn of_csv(line: &str) -> Option<Message> {
-    let mut is_quoted = false;
-    let fields = line.split(|c| {
-        is_quoted ^= c == '"';
-        c == ',' && !is_quoted
-    });
-    let unquoted = |field: &str| {
-        field.strip_prefix('"').map_or(field, |rest| rest.strip_suffix('"').unwrap_or(rest)).replace("\"\"", "\"")
-    };
-    let fields: Vec<_> = fields.skip(11).map(unquoted).collect();
-    let [level, code, text, rest @ ..] = fields.as_slice() else { return None };
-    let details = [0, 1, 4].into_iter().filter_map(|at| rest.get(at)).filter(|it| !it.is_empty()).cloned().collect();
-    is_sqlstate(code).then(|| Message { level: level.clone(), text: text.clone(), details })
-}
-
-fn of_json(line: &str) -> Option<Message> {
-    let object: Value = serde_json::from_str(line).ok()?;
-    let field = |name: &str| Some(object.get(name)?.as_str()?.to_owned());
-    let details = ["detail", "hint", "context"].into_iter().filter_map(field).collect();
-    Some(Message { level: field("error_severity")?, text: field("message")?, details })
-}
-
-fn is_sqlstate(word: &str) -> bool {
-    word.len() == 5 && word.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
+fn of_record(Record { level, text, detail, hint, context, statement, .. }: Record) -> Message {
+    let mut message = Message { level, text, ..Message::default() };
+    for (label, text) in [("DETAIL", detail), ("HINT", hint), ("CONTEXT", context), ("STATEMENT", statement)] {
+        message.add(label, text);
+    }
+    message
 }
 
 #[cfg(test)]
@@ -253,6 +290,20 @@ mod tests {
         let killed = "startup process (PID 6) was terminated by signal 9: Killed";
         let log = format!("{noise}[5] LOG:  {killed}\n[5] LOG:  database system is shut down\n");
         assert_eq!((failure(&log), last_sign(&log).as_deref()), (None, Some(killed)));
+    }
+
+    #[test]
+    fn no_cause_quotes_a_client() {
+        let clients = "LOG:  statement: select 'hush (PID 1) was terminated by signal\n\tFATAL:  hush'\n\
+            ERROR:  invalid input syntax for type integer: \"hush\"\n\
+            STATEMENT:  select 'hush could not start WAL streaming'\n\
+            FATAL:  under exit_on_error: hush\nSTATEMENT:  select\n";
+        let found = |log| [failure_of_server(log), cause_of_exit(log), last_sign(log), receivers_failure(log)];
+        assert_eq!(found(clients), [None, None, None, None]);
+        let killed = "server process (PID 7) was terminated by signal 9: Killed";
+        let log = format!("{clients}LOG:  {killed}\nDETAIL:  Failed process was running: select\n\thush\n");
+        assert_eq!(found(&log), [None, Some(killed.to_owned()), Some(killed.to_owned()), None]);
+        assert_eq!(failure_of_server("PANIC:  full\nCONTEXT:  COPY t, line 1: \"hush\"\n").unwrap(), "PANIC: full");
     }
 
     #[test]
