@@ -38,6 +38,23 @@ impl Calendar {
     }
 }
 
+/// The time near the beginning of a line as it stands there, with its fraction and its zone.
+pub(crate) fn stamp_in(line: &str) -> Option<&str> {
+    let line = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map_or(line, |(_, rest)| rest);
+    if MONTHS.iter().any(|name| line.starts_with(name)) {
+        return line.get(..15).filter(|stamp| stamp[3..].bytes().all(|it| it.is_ascii_digit() || b" :".contains(&it)));
+    }
+    let (at, _) = line.match_indices("20").find(|(at, _)| with_year(&line[*at..]).is_some())?;
+    let after_time = line[at + 19..].trim_start_matches(|c: char| c == '.' || c.is_ascii_digit());
+    let zone = after_time.strip_prefix(' ').unwrap_or(after_time);
+    let after_zone = match offset_in(zone) {
+        Some(_) => zone[1..].trim_start_matches(|c: char| c == ':' || c.is_ascii_digit()),
+        None => zone.trim_start_matches(|c: char| c.is_ascii_uppercase()),
+    };
+    let rest = if (1..=6).contains(&(zone.len() - after_zone.len())) { after_zone } else { after_time };
+    Some(&line[at..line.len() - rest.len()])
+}
+
 /// The time as if it were UTC, and its offset if it has one.
 fn with_year(text: &str) -> Option<(Moment, Option<i64>)> {
     let stamp = text.get(..19).filter(|stamp| stamp.as_bytes()[4] == b'-' && stamp.as_bytes()[13] == b':')?;

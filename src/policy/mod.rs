@@ -32,6 +32,7 @@ pub mod rejoin;
 pub(crate) mod remedy;
 pub(crate) mod restore;
 pub(crate) mod secrets;
+pub(crate) mod server_messages;
 pub mod settings;
 pub(crate) mod setup;
 pub mod site;

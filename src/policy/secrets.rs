@@ -18,9 +18,18 @@ use crate::secret_names::{COMMAND, WORDS};
 /// Endings of names that only look like those of secrets.
 const HARMLESS: [&str; 5] = ["file", "operation_key", "transition-key", "--no-password", "password_encryption"];
 
-/// A syntax error may quote a password. The parameter `settings` may have any extension's.
-const SIGNS: [&str; 7] =
-    ["<recipient", "description=", "scram-sha-256$", "bearer ", "identified by", "at or near", "settings="];
+/// A syntax error may quote a password. The parameter `settings` may have any extension's. The exit reasons of 0.5.0
+/// quote the query of a backend that has crashed.
+const SIGNS: [&str; 8] = [
+    "<recipient",
+    "description=",
+    "scram-sha-256$",
+    "bearer ",
+    "identified by",
+    "at or near",
+    "settings=",
+    "failed process was running:",
+];
 
 /// What stands before a value of the CIB in Pacemaker's logs.
 const CHANGES: [&str; 2] = [" value=", "@value="];
@@ -235,6 +244,7 @@ mod tests {
             "parameters  pgport=5432 settings=shop.licence = 'hush'",
             "LOG:  parameter \"shop.licence\" changed to \"hush\"",
             r#"{"message":"invalid value for parameter \"shop.licence\": \"hush\""}"#,
+            "exitreason='server process (PID 7) was terminated by signal 9 (Failed process was running: hush)'",
             "für größere PASSWORD 'hush'",
         ] {
             let shown = Secrets::default().hide(message);

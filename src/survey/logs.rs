@@ -9,8 +9,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use flate2::read::MultiGzDecoder;
 
+use super::server_messages::{Filter, Format};
 use crate::instance::Instance;
 use crate::policy::log_time::Calendar;
+use crate::policy::server_messages::Known;
 use crate::sys::{Deadline, Owner, Program, ProgramError, open_untrusted, read_as};
 use crate::types::{Moment, size};
 
@@ -29,6 +31,8 @@ pub(crate) struct Span {
     /// The user whose files and links root must not trust.
     pub(crate) user: Option<Owner>,
     pub(crate) deadline: Deadline,
+    /// For a log of PostgreSQL's: only these of its messages are wanted.
+    pub(crate) known: Option<Known>,
 }
 
 /// The messages of one log, oldest first. A message may have several lines.
@@ -53,6 +57,17 @@ impl Log {
         }
     }
 
+    fn add_through(&mut self, filter: &mut Option<Filter<'_>>, message: String) {
+        match filter {
+            Some(filter) => filter.take(&message).into_iter().for_each(|shown| self.add(shown)),
+            None => self.add(message),
+        }
+    }
+
+    fn finish(&mut self, filter: Option<Filter<'_>>) {
+        filter.into_iter().flat_map(Filter::finish).for_each(|shown| self.add(shown));
+    }
+
     fn note_gap(&mut self, gap: String) {
         if !self.gaps.contains(&gap) {
             self.gaps.push(gap);
@@ -65,12 +80,8 @@ impl Span {
     pub(crate) fn of_syslog(&self, tags: &[String]) -> Log {
         // A journal may be volatile, or too small for the span.
         let journal = self.of_journal(tags);
-        let has_tag = |message: &str| {
-            let mut words = message.split_whitespace().take(6);
-            words.any(|word| tags.iter().any(|tag| word.split(['[', ':']).next() == Some(tag)))
-        };
         let file = ["/var/log/syslog", "/var/log/messages"].into_iter().map(Path::new).find(|file| file.exists());
-        let of_file = self.read(&file.map(with_rotated).unwrap_or_default(), &has_tag);
+        let of_file = self.read(&file.map(with_rotated).unwrap_or_default(), Some(tags));
         let (mut longer, other) =
             if of_file.messages.len() > journal.messages.len() { (of_file, journal) } else { (journal, of_file) };
         if other.messages.is_empty() {
@@ -97,13 +108,15 @@ impl Span {
                 "only its last {JOURNAL_ENTRIES} messages are kept; give an earlier --until for the rest"
             ));
         }
-        messages.into_iter().rev().for_each(|message| log.add(message.join("\n")));
+        let mut filter = self.filter(Format::Syslog);
+        messages.into_iter().rev().for_each(|message| log.add_through(&mut filter, message.join("\n")));
+        log.finish(filter);
         log
     }
 
     /// These files, with what logrotate has made of them.
     pub(crate) fn of_files(&self, files: &[&str]) -> Log {
-        self.read(&Vec::from_iter(files.iter().flat_map(|file| with_rotated(Path::new(file)))), &|_| true)
+        self.read(&Vec::from_iter(files.iter().flat_map(|file| with_rotated(Path::new(file)))), None)
     }
 
     /// What the server writes until its logging collector runs.
@@ -111,7 +124,7 @@ impl Span {
         let mut files = with_rotated(instance.log_file());
         // That of a major upgrade quotes the schema, with the passwords of roles and subscriptions.
         files.retain(|file| !file.to_string_lossy().contains(".upgrade"));
-        self.read(&files, &|_| true)
+        self.read(&files, None)
     }
 
     /// The logging collector's files. Their directory may have others.
@@ -125,50 +138,57 @@ impl Span {
         let ending = format!(".{}", current.extension().unwrap_or_default().to_string_lossy());
         let is_log = |name: &str| name.contains(".log") || (ending.len() > 1 && name.contains(&ending));
         let is_meant = |file: &Path| file == current || is_log(&file.file_name().unwrap_or_default().to_string_lossy());
-        self.read(&beside(&current, is_meant), &|_| true)
+        self.read(&beside(&current, is_meant), None)
     }
 
-    fn read(&self, files: &[PathBuf], is_wanted: &dyn Fn(&str) -> bool) -> Log {
+    fn filter(&self, format: Format) -> Option<Filter<'_>> {
+        self.known.as_ref().map(|known| Filter::new(known, format))
+    }
+
+    /// With `tags`, the files are syslog's.
+    fn read(&self, files: &[PathBuf], tags: Option<&[String]>) -> Log {
         let since = UNIX_EPOCH + Duration::from_secs(self.times.start().0);
         let mut log = Log::default();
         for file in
             files.iter().filter(|file| fs::metadata(file).and_then(|it| it.modified()).is_ok_and(|at| at >= since))
         {
-            if let Err(error) = self.read_file(file, is_wanted, &mut log) {
+            if let Err(error) = self.read_file(file, tags, &mut log) {
                 log.note_gap(format!("cannot read {}: {error}", file.display()));
             }
         }
         log
     }
 
-    fn read_file(&self, path: &Path, is_wanted: &dyn Fn(&str) -> bool, log: &mut Log) -> io::Result<()> {
+    fn read_file(&self, path: &Path, tags: Option<&[String]>, log: &mut Log) -> io::Result<()> {
         let mut file = open_untrusted(path, self.user.as_ref(), self.deadline)?;
         let skipped = file.metadata()?.len().saturating_sub(SEARCHED);
-        match path.extension().and_then(|it| it.to_str()) {
-            Some("gz") => self.read_lines(BufReader::new(MultiGzDecoder::new(file)), false, is_wanted, log),
+        let mut filter = self.filter(if tags.is_some() { Format::Syslog } else { Format::of_file(path) });
+        let mut add = |log: &mut Log, message: String| {
+            if tags.is_none_or(|tags| has_tag(&message, tags)) {
+                log.add_through(&mut filter, message);
+            }
+        };
+        let read = match path.extension().and_then(|it| it.to_str()) {
+            Some("gz") => self.read_lines(BufReader::new(MultiGzDecoder::new(file)), false, &mut |it| add(log, it)),
             Some("xz" | "zst" | "bz2") => Err(io::Error::other("only gzip's compression is understood")),
             _ => {
                 if skipped > 0 {
                     log.note_gap(format!("only the last {} of {} were searched", size(SEARCHED), path.display()));
                 }
                 file.seek(SeekFrom::Start(skipped))?;
-                self.read_lines(BufReader::new(file), skipped > 0, is_wanted, log)
+                self.read_lines(BufReader::new(file), skipped > 0, &mut |it| add(log, it))
             }
-        }
+        };
+        log.finish(filter);
+        read
     }
 
     /// A message that is cut at its beginning may have lost what marks a secret, so it is left out.
-    fn read_lines(
-        &self,
-        mut lines: impl BufRead,
-        is_cut: bool,
-        is_wanted: &dyn Fn(&str) -> bool,
-        log: &mut Log,
-    ) -> io::Result<()> {
+    fn read_lines(&self, mut lines: impl BufRead, is_cut: bool, add: &mut dyn FnMut(String)) -> io::Result<()> {
         let (mut message, mut time, mut line) = (String::new(), None, Vec::new());
         let mut finish = |message: String, time: Option<Moment>| {
-            if time.map_or(!is_cut, |time| self.times.contains(&time)) && !message.is_empty() && is_wanted(&message) {
-                log.add(message);
+            if time.map_or(!is_cut, |time| self.times.contains(&time)) && !message.is_empty() {
+                add(message);
             }
         };
         while (&mut lines).take(LONGEST_MESSAGE as u64).read_until(b'\n', &mut line)? > 0 {
@@ -194,6 +214,12 @@ impl Span {
     }
 }
 
+/// The tag ends with a colon. The words after it may be another program's, such as a statement that the server logs.
+fn has_tag(message: &str, tags: &[String]) -> bool {
+    let head = message.split_once(": ").map_or(message, |(head, _)| head);
+    head.split_whitespace().take(6).any(|word| tags.iter().any(|tag| word.split('[').next() == Some(tag)))
+}
+
 fn with_rotated(file: &Path) -> Vec<PathBuf> {
     beside(file, |other| other.to_string_lossy().starts_with(&*file.to_string_lossy()))
 }
@@ -215,7 +241,7 @@ mod tests {
     fn span() -> Span {
         let [since, now] = ["2020-01-01T02:00:00Z", "2020-01-01T03:00:00Z"].map(|time| time.parse().unwrap());
         let (calendar, deadline) = (Calendar { now, offset: 0 }, Deadline::after(Duration::from_secs(600)));
-        Span { times: since..=now, calendar, user: None, deadline }
+        Span { times: since..=now, calendar, user: None, deadline, known: None }
     }
 
     #[test]
@@ -233,7 +259,7 @@ mod tests {
     fn the_end_of_a_long_log_is_kept() {
         let text = format!("{}\n", "x".repeat(100_000)).repeat(400) + "end\n";
         let mut log = Log::default();
-        span().read_lines(text.as_bytes(), false, &|_| true, &mut log).unwrap();
+        span().read_lines(text.as_bytes(), false, &mut |it| log.add(it)).unwrap();
         assert!(log.messages.iter().map(String::len).sum::<usize>() <= KEPT && log.gaps.len() == 1, "{:?}", log.gaps);
         assert_eq!(log.messages.back().unwrap(), "end");
     }

@@ -30,6 +30,7 @@ mod replay_time;
 pub mod requirements;
 pub(crate) mod sbd;
 pub mod server;
+mod server_messages;
 pub(crate) mod site;
 pub mod snapshot;
 pub(crate) mod standby_health;

@@ -17,6 +17,7 @@ pub mod settings;
 pub(crate) mod shared_hba;
 pub mod shared_settings;
 pub mod signal_file;
+pub(crate) mod translations;
 pub(crate) mod usage;
 pub(crate) mod validity;
 pub mod volume;

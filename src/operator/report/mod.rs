@@ -19,13 +19,13 @@ use super::time;
 use crate::survey::snapshot::is_root;
 use crate::sys::now;
 use crate::types::{Moment, parse_span, size};
-use parts::Report;
+use parts::{Report, ServerLog};
 
 const HOUR: u64 = 3600;
 
 /// Write one archive for a colleague or a bug report; changes nothing
 ///
-/// It has this node's view and logs, without passwords. See pgbaton-bugs(7).
+/// It has this node's view and logs, without passwords, rows or queries. See pgbaton-bugs(7).
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  pgbaton report\n  pgbaton report --since '2027-01-10 02:30' --until '2027-01-10 03:30'"
@@ -40,7 +40,10 @@ pub(super) struct Arguments {
     /// The archive [default: pgbaton-report-NODE-TIME.tar.gz]
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Leave out PostgreSQL's log, which may quote rows
+    /// Include all of PostgreSQL's log, which may quote rows and queries
+    #[arg(long, conflicts_with = "no_server_log")]
+    full_server_log: bool,
+    /// Leave out PostgreSQL's log altogether
     #[arg(long)]
     no_server_log: bool,
     /// Print all parts as text, and write no archive
@@ -74,7 +77,12 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if path.symlink_metadata().is_ok() {
         return Err(cannot_write(&path, &ErrorKind::AlreadyExists.into()));
     }
-    let report = Report::gather(options, since..=until, !arguments.no_server_log)?;
+    let server_log = match (arguments.no_server_log, arguments.full_server_log) {
+        (true, _) => ServerLog::Nothing,
+        (_, true) => ServerLog::Full,
+        _ => ServerLog::OwnMessages,
+    };
+    let report = Report::gather(options, since..=until, server_log)?;
     let readme = report.readme(&node, at);
     let files: Vec<_> = [("README.txt", &readme)].into_iter().chain(report.files()).collect();
     if arguments.print {

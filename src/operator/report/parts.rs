@@ -6,12 +6,13 @@ use std::time::Duration;
 use crate::cluster::cib::{Cib, ON_DISK};
 use crate::cluster::redaction;
 use crate::instance::Instance;
-use crate::instance::files::control;
+use crate::instance::files::{control, translations};
 use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
 use crate::policy::log_time::{Calendar, offset_in};
 use crate::policy::overview::facts::Source;
 use crate::policy::secrets::Secrets;
+use crate::policy::server_messages::Known;
 use crate::survey::logs::{Log, Span};
 use crate::survey::snapshot::Snapshot;
 use crate::sys::{Deadline, Program, calendar, in_time, now, read_as, read_text};
@@ -27,13 +28,21 @@ const COMMANDS: [&[&str]; 4] = [&["status", "--verbose", "--no-cleanup"], &["exp
 const STACK: &str = "pacemakerd pacemaker-based pacemaker-fenced pacemaker-execd pacemaker-attrd pacemaker-schedulerd \
     pacemaker-controld pacemaker-remoted corosync corosync-qdevice sbd";
 
+/// How much a report has of PostgreSQL's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ServerLog {
+    Nothing,
+    OwnMessages,
+    Full,
+}
+
 pub(super) struct Report {
     files: Vec<(String, String)>,
     /// What is missing, and why.
     pub(super) gaps: Vec<String>,
     empty_logs: Vec<String>,
     times: RangeInclusive<Moment>,
-    has_server_log: bool,
+    server_log: ServerLog,
     secrets: Secrets,
 }
 
@@ -41,14 +50,14 @@ impl Report {
     pub(super) fn gather(
         options: &Options,
         times: RangeInclusive<Moment>,
-        has_server_log: bool,
+        server_log: ServerLog,
     ) -> Result<Self, Error> {
         let mut report = Report {
             files: Vec::new(),
             gaps: Vec::new(),
             empty_logs: Vec::new(),
             times,
-            has_server_log,
+            server_log,
             secrets: Secrets::default(),
         };
         let cib = report.add_cib(options);
@@ -96,10 +105,12 @@ impl Report {
     }
 
     pub(super) fn caution(&self) -> String {
-        let rows = if self.has_server_log {
-            "PostgreSQL's log may quote rows and queries; --no-server-log leaves it out. "
-        } else {
-            ""
+        let rows = match self.server_log {
+            ServerLog::Nothing => "",
+            ServerLog::OwnMessages => {
+                "Of PostgreSQL's log it has only the server's own messages, without rows or queries. "
+            }
+            ServerLog::Full => "PostgreSQL's log is complete, and may quote rows and queries. ",
         };
         format!(
             "{rows}Passwords and shell commands are hidden, but names and addresses are not. Read it before you pass it on."
@@ -180,12 +191,26 @@ impl Report {
             Some(Err(error)) => self.gaps.push(self.secrets.hide(&format!("{name}: {error}"))),
             None => self.gaps.push(format!("{name}: the instance's disk does not answer")),
         }
-        if self.has_server_log {
-            let (user, one, other) = (Some(instance), instance.clone(), instance.clone());
-            self.add_log(&format!("{id}/postgresql.log"), user, move |span| span.of_server(&one));
-            self.add_log(&format!("{id}/postgresql-collector.log"), user, move |span| span.of_collector(&other));
-            self.add_log(&format!("{id}/postgresql-syslog.log"), user, |span| span.of_syslog(&["postgres".to_owned()]));
-        }
+        self.add_server_logs(id, instance);
+    }
+
+    fn add_server_logs(&mut self, id: &str, instance: &Instance) {
+        let known = match self.server_log {
+            ServerLog::Nothing => return,
+            ServerLog::Full => None,
+            ServerLog::OwnMessages => {
+                let (copy, deadline) = (instance.clone(), Deadline::after(PART / 4));
+                let translations = in_time(deadline, move || translations::of_server(&copy, deadline));
+                Some(Known::new(&translations.unwrap_or_default()))
+            }
+        };
+        let mut add = |name: &str, read: fn(&Span, &Instance) -> Log| {
+            let (known, copy) = (known.clone(), instance.clone());
+            self.add_log(&format!("{id}/{name}"), Some(instance), move |span| read(&Span { known, ..span }, &copy));
+        };
+        add("postgresql.log", Span::of_server);
+        add("postgresql-collector.log", Span::of_collector);
+        add("postgresql-syslog.log", |span, _| span.of_syslog(&["postgres".to_owned()]));
     }
 
     /// What a program says when it fails is wanted too.
@@ -204,7 +229,7 @@ impl Report {
         let local = calendar::read("now", None);
         let offset = local.and_then(|it| offset_in(&it.text[it.text.rfind(['+', '-'])?..])).unwrap_or(0);
         let (calendar, user) = (Calendar { now: now().into(), offset }, instance.and_then(|it| it.owner().ok()));
-        let span = Span { times: self.times.clone(), calendar, user, deadline: Deadline::after(PART) };
+        let span = Span { times: self.times.clone(), calendar, user, deadline: Deadline::after(PART), known: None };
         let Some(log) = in_time(Deadline::after(PART * 2), move || read(span)) else {
             return self.gaps.push(format!("{name}: its disk does not answer"));
         };

@@ -8,5 +8,6 @@ mod packaging;
 mod planned_move;
 mod privileges;
 mod reinit;
+mod report;
 mod saved_cib;
 mod warnings;

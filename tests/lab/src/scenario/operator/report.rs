@@ -54,15 +54,20 @@ pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
                   pgsql/explain.txt pgsql/doctor.txt pgsql/history.txt pgsql/pg_controldata.txt pgsql/postgresql.log";
     assert_says(&files, &Vec::from_iter(wanted.split_whitespace()))?;
     let has = |file: &str, words: &str| lab.expect(here, &format!("grep -q '{words}' /tmp/report/{file}"), &[0]);
-    has("pgsql/postgresql*.log", "a row")?;
+    has("pgsql/postgresql*.log", "selected new timeline ID")?;
+    lab.expect(here, "grep -r 'a row' /tmp/report", &[1])?;
     has("pgbaton.log", "election of")?;
-    has("README.txt", "may quote rows")?;
+    has("README.txt", "without rows or queries")?;
     has("pgsql/status.txt", "takes writes")?;
     let saved = "--cib /tmp/report/cib.xml";
     assert_status_of_saved_cib(lab, here)?;
     let explain = format!("explain --if-lost {}", lab.a_standby()?);
     let (live, from_file) = (lab.json(here, &explain)?, lab.json(here, &format!("{explain} {saved}"))?);
     demand(live["plan"] == from_file["plan"] && from_file["primary"] == **here, format!("{live}\n{from_file}"))?;
+
+    unpacked_report(lab, here, "--full-server-log")?;
+    has("pgsql/postgresql*.log", "a row")?;
+    has("README.txt", "may quote rows")?;
 
     assert_says(&lab.expect(here, "pgbaton report -o /tmp/report.tgz", &[1])?, &["already exists"])?;
     wait::until_true("the standbys' states", STATES_LIMIT, || {
