@@ -2,8 +2,21 @@
 //!
 //! PAF's have the same names and meanings. Those of `ocf:heartbeat:pgsql` are renamed, or have no equivalent. The value
 //! of one that is dropped is never repeated: it may be a password.
+//!
+//! `sync` is always written, and weakens nothing unasked. The first row that applies:
+//!
+//! | | `sync` |
+//! |---|---|
+//! | `--sync off` | `off` |
+//! | the agent could not manage the setting, and `--sync` or `rep_mode=sync` needs that | refused |
+//! | `--sync` | that, with as many standbys as the server's own setting has |
+//! | the server has its own `synchronous_standby_names` | `off`, under which that stays in effect |
+//! | the agent could not manage the setting | `off`, with a warning |
+//! | otherwise | `on`, which is also what `rep_mode=sync` does |
 
+use super::overview::commits::OwnSetting;
 use super::overview::definition::Pairs;
+use crate::types::SyncMode;
 
 /// An agent that pgbaton can take over from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +73,7 @@ fn of_shell_agent(name: &str, value: &str) -> Fate {
         "config" => Fate::Becomes("start_opts", format!("-c config_file={value}")),
         "pghost" => Fate::Becomes("start_opts", format!("-h {value}")),
         "rep_mode" if value == "sync" => Fate::Becomes("sync", "on".to_owned()),
-        "rep_mode" => Fate::Dropped("asynchronous is the default"),
+        "rep_mode" => Fate::Dropped("see sync below"),
         "pgdb" if value == "template1" => Fate::Dropped("a session there would hold up CREATE DATABASE"),
         "pgdb" => renamed("pgdatabase"),
         "monitor_user" | "monitor_password" => Fate::Dropped("the system user logs in; see pguser"),
@@ -90,6 +103,74 @@ pub fn parameters(agent: Agent, old: &Pairs) -> Pairs {
         }
     }
     new
+}
+
+/// What the choice of `sync` rests on.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Commits {
+    pub(crate) asked: Option<SyncMode>,
+    /// The old agent writes `synchronous_standby_names` itself.
+    pub(crate) were_managed: bool,
+    /// The setting in the server's files.
+    pub(crate) standby_names: String,
+    /// Why pgbaton could not manage it.
+    pub(crate) obstacle: Option<String>,
+}
+
+/// The parameter `sync`, with the reason for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SyncChoice {
+    Asked {
+        mode: SyncMode,
+        standbys: usize,
+    },
+    AsBefore,
+    /// No node may turn out to have a setting of its own.
+    ByDefault,
+    OwnSetting,
+    Unmanageable(String),
+}
+
+impl SyncChoice {
+    /// The error is the obstacle to what is needed.
+    pub(crate) fn of(commits: &Commits) -> Result<Self, String> {
+        let own = OwnSetting::parse(&commits.standby_names).filter(|_| !commits.were_managed);
+        match (commits.asked, &commits.obstacle, own) {
+            (Some(SyncMode::Off), ..) => Ok(SyncChoice::Asked { mode: SyncMode::Off, standbys: 1 }),
+            (asked, Some(why), _) if asked.is_some() || commits.were_managed => Err(why.clone()),
+            (Some(mode), _, own) => Ok(SyncChoice::Asked { mode, standbys: own.map_or(1, |own| own.count) }),
+            (None, _, Some(_)) => Ok(SyncChoice::OwnSetting),
+            (None, Some(why), None) => Ok(SyncChoice::Unmanageable(why.clone())),
+            (None, None, None) if commits.were_managed => Ok(SyncChoice::AsBefore),
+            (None, None, None) => Ok(SyncChoice::ByDefault),
+        }
+    }
+
+    pub(crate) fn mode(&self) -> SyncMode {
+        match self {
+            SyncChoice::Asked { mode, .. } => *mode,
+            SyncChoice::AsBefore | SyncChoice::ByDefault => SyncMode::On,
+            SyncChoice::OwnSetting | SyncChoice::Unmanageable(_) => SyncMode::Off,
+        }
+    }
+
+    pub(crate) fn parameters(&self) -> Pairs {
+        let mode = match self.mode() {
+            SyncMode::Off => "off",
+            SyncMode::On => "on",
+            SyncMode::Strict => "strict",
+        };
+        let mut parameters = Pairs::from([("sync".to_owned(), mode.to_owned())]);
+        if let SyncChoice::Asked { standbys: standbys @ 2.., .. } = self {
+            parameters.insert("sync_standbys".to_owned(), standbys.to_string());
+        }
+        parameters
+    }
+}
+
+/// Whether it is the shell agent, and sets `synchronous_standby_names`.
+pub(crate) fn manages_commits(agent: Agent, old: &Pairs) -> bool {
+    agent == Agent::Shell && old.get("rep_mode").is_some_and(|mode| mode == "sync")
 }
 
 /// What the shell agent has left in PostgreSQL's configuration, and what the administrator has to do about it.
@@ -126,6 +207,25 @@ mod tests {
             assert_eq!(parameters(agent, &pairs(old)), pairs(new));
             assert_eq!(afterwards(agent, &pairs(old)).len(), tasks, "{old}");
             assert!(pairs(new).keys().all(|name| TABLE.iter().any(|entry| entry.name == name)), "{new}");
+        }
+    }
+
+    #[test]
+    fn sync_is_always_written_and_weakens_nothing_unasked() {
+        use SyncMode::{Off, On, Strict};
+        for (asked, were_managed, names, is_manageable, wanted) in [
+            (None, false, "", true, Some("sync=on")),
+            (None, true, "\"srv2\"", true, Some("sync=on")),
+            (None, false, "ANY 2 (*)", true, Some("sync=off")),
+            (None, false, "", false, Some("sync=off")),
+            (None, true, "", false, None),
+            (Some(Off), true, "", false, Some("sync=off")),
+            (Some(On), false, "", false, None),
+            (Some(Strict), false, "ANY 2 (*)", true, Some("sync=strict, sync_standbys=2")),
+        ] {
+            let obstacle = (!is_manageable).then(String::new);
+            let commits = Commits { asked, were_managed, standby_names: names.to_owned(), obstacle };
+            assert_eq!(SyncChoice::of(&commits).ok().map(|it| it.parameters()), wanted.map(pairs), "{commits:?}");
         }
     }
 }

@@ -31,3 +31,13 @@ fn what_cannot_be_converted_gets_one_line_and_no_script() {
         assert!(said.contains(words), "{said}");
     }
 }
+
+#[test]
+fn a_setting_that_the_agent_could_not_manage_is_named() {
+    let unmanageable = CIB.replace("-c a=", "-c synchronous_standby_names=");
+    let Output { status, stdout, stderr } = convert(&unmanageable);
+    let (script, said) = (String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap());
+    assert!(status.success() && said.contains("which is set in start_opts"), "{said}");
+    assert!(script.contains("# sync=off"), "{script}");
+    assert_eq!(convert(&unmanageable.replace("async", "sync")).status.code(), Some(107));
+}

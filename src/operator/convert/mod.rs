@@ -1,21 +1,23 @@
 //! `pgbaton convert`: prints the script that hands a running resource of another agent over. It changes nothing.
 
+mod commits;
+
 use serde_json::{Value, json};
 
 use super::error::{Error, Exit, Outcome};
 use super::layout;
 use super::options::Options;
-use super::output::{Output, Tone};
+use super::output::{Output, Tone, complain};
 use crate::cluster::cib::{Cib, Index};
 use crate::cluster::xml::Element;
 use crate::cluster::{address, scheduler};
 use crate::ocf::ADVISED;
-use crate::policy::convert::{self, Agent, Fate, afterwards, fate};
+use crate::policy::convert::{self, Agent, Commits, Fate, SyncChoice, afterwards, fate};
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::Presence;
 use crate::survey::snapshot::{Snapshot, Unavailable};
-use crate::types::{NodeName, Score, excerpt, for_shell, is_true};
+use crate::types::{NodeName, Score, SyncMode, excerpt, for_shell, is_true};
 
 /// Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton
 #[derive(Debug, clap::Args)]
@@ -24,14 +26,29 @@ pub struct Arguments {
     /// The resource, if there are several
     #[arg(value_name = "RESOURCE")]
     name: Option<String>,
+    /// Synchronous commits [default: on, or off beside your own synchronous_standby_names]
+    #[arg(long, value_name = "MODE", value_parser = ["off", "on", "strict"])]
+    sync: Option<String>,
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let snapshot = Snapshot::take(options.cib.as_deref(), options.deadline(5))?;
     let named = arguments.name.clone().or_else(|| options.named_resource());
-    let resource = Resource::find(&snapshot.cib, named.as_deref())?;
+    let mut resource = Resource::find(&snapshot.cib, named.as_deref())?;
     let running = running(&snapshot, &resource, options)?;
-    let (out, script) = (Output::new(options), script(&resource, running.as_deref()));
+    let asked = arguments.sync.as_deref().map(|mode| match mode {
+        "off" => SyncMode::Off,
+        "strict" => SyncMode::Strict,
+        _ => SyncMode::On,
+    });
+    let were_managed = convert::manages_commits(resource.agent, &resource.definition.values);
+    let (known, deadline) = (Commits { asked, were_managed, ..Commits::default() }, options.deadline(10));
+    let sync = commits::choose(&snapshot.cib, &resource.converted(), known, running.is_some().then_some(deadline))?;
+    resource.parameters.extend(sync.parameters());
+    if matches!(sync, SyncChoice::Unmanageable(_)) {
+        complain(&commits::in_words(&sync));
+    }
+    let (out, script) = (Output::new(options), script(&resource, &sync, running.as_deref()));
     if !out.is_json {
         out.print(Tone::Plain, script.trim_end());
     }
@@ -92,6 +109,10 @@ impl<'a> Resource<'a> {
         let agent = Agent::of(cib.template(primitive).unwrap_or(primitive).get("type"))?;
         let definition = cib.definition(primitive.get("id"))?;
         Some(Resource { cib, agent, parameters: convert::parameters(agent, &definition.values), definition, primitive })
+    }
+
+    fn converted(&self) -> Definition {
+        Definition { values: self.parameters.clone(), ..self.definition.clone() }
     }
 
     /// Why no script would be right, with the cure.
@@ -174,7 +195,7 @@ const PREVIEW: &str = "echo 'Made from a saved CIB, only to be read; run pgbaton
 ///
 /// It has what is particular to the resource, and then `steps.sh`. Root runs it, so everything
 /// from the CIB is quoted or in a comment.
-fn script(resource: &Resource<'_>, running: Option<&[NodeName]>) -> String {
+fn script(resource: &Resource<'_>, sync: &SyncChoice, running: Option<&[NodeName]>) -> String {
     let nodes: String = running.into_iter().flatten().map(|node| format!(" {}", for_shell(node.as_str()))).collect();
     // Pacemaker's tools ignore the locale, and without `CHARSET` GLib refuses arguments beyond ASCII.
     let variables = format!(
@@ -183,12 +204,19 @@ fn script(resource: &Resource<'_>, running: Option<&[NodeName]>) -> String {
         for_shell(&resource.definition.clone),
         Score::PRIMARY
     );
+    let checks = match running {
+        Some(_) => [validation(resource)].into_iter().chain(commits::check(sync, &resource.converted())).collect(),
+        None => vec![PREVIEW.to_owned()],
+    };
+    let monitor = commits::quicker_monitor(sync, &resource.definition);
+    let mut changes = [new_agent(resource), new_parameters(resource), optional_orders(resource)].concat();
+    changes.extend(monitor.as_ref().map(|op| cibadmin("--modify", op)));
     let parts = [
         HEAD,
-        &explanation(resource),
+        &explanation(resource, sync, monitor.as_ref()),
         &variables,
-        &function("check", &[running.map_or_else(|| PREVIEW.to_owned(), |_| validation(resource))]),
-        &function("redefine", &[new_agent(resource), new_parameters(resource), optional_orders(resource)].concat()),
+        &function("check", &checks),
+        &function("redefine", &changes),
         &forgetting(resource),
         &function("verify", &[format!("expect_instances{nodes}"), "simulate".to_owned()]),
         include_str!("steps.sh"),
@@ -196,13 +224,23 @@ fn script(resource: &Resource<'_>, running: Option<&[NodeName]>) -> String {
     parts.join("\n")
 }
 
-fn explanation(Resource { agent, definition, .. }: &Resource<'_>) -> String {
+fn explanation(
+    Resource { agent, definition, .. }: &Resource<'_>,
+    sync: &SyncChoice,
+    monitor: Option<&Element>,
+) -> String {
     let row = |(name, value): (&String, &String)| match fate(*agent, name, value) {
         Fate::Becomes(new, _) => vec![excerpt(name), new.to_owned()],
         Fate::Dropped(why) => vec![excerpt(name), format!("no equivalent: {why}")],
     };
     let rows: Vec<_> = definition.values.iter().map(row).collect();
     let mut parts = layout::table("  ", &["PARAMETER", "BECOMES"], &rows);
+    parts.extend([String::new(), layout::paragraph("  ", &commits::in_words(sync))]);
+    if let Some(interval) = monitor.map(|op| op.get("interval")) {
+        let words =
+            format!("The primary's monitor runs every {interval}, since commits wait for it when a standby fails.");
+        parts.push(layout::paragraph("  ", &words));
+    }
     let tasks = afterwards(*agent, &definition.values);
     parts.extend(tasks.first().map(|_| "\n  Afterwards, on every node:".to_owned()));
     parts.extend(tasks.iter().map(|task| layout::paragraph("  - ", task)));

@@ -25,7 +25,8 @@ fn the_script_redefines_the_resource_whatever_its_values_are_and_may_be_repeated
     let cib = Cib::parse(&fs::read_to_string(&file).unwrap()).unwrap();
     let definition = cib.definition("db").unwrap();
     assert_eq!(cib.resources(), ["db"]);
-    assert_eq!(definition.values, [("start_opts".into(), r#"-c a='$(exit 9) `b`' "\"#.into())].into());
+    let start_opts = ("start_opts".into(), r#"-c a='$(exit 9) `b`' "\"#.into());
+    assert_eq!(definition.values, [start_opts, ("sync".into(), "on".into())].into());
     assert_eq!(definition.operations.iter().map(|op| &op.name).collect::<Vec<_>>(), ["stop", "reload-agent"]);
     let orders = cib.root.all("rsc_order").into_iter().map(|it| [it.get("kind"), it.get("score")].concat());
     assert_eq!(orders.collect::<Vec<_>>(), ["Optional", "0", "Mandatory"]);
@@ -40,4 +41,21 @@ fn a_path_with_an_accent_is_converted() {
     run(Command::new("sh").args(["-c", &redefine]).env("CIB_file", file.path()));
     let definition = Cib::parse(&fs::read_to_string(&file).unwrap()).unwrap().definition("db").unwrap();
     assert_eq!(definition.values["start_opts"], "-c config_file=/données/postgresql.conf");
+}
+
+#[test]
+fn the_primarys_monitor_is_shortened_if_commits_wait_for_it() {
+    let monitors = r#"<operations><op id="p" name="monitor" role="Master" interval="15s"/>
+        <op id="u" name="monitor" role="Slave" interval="16s"/>"#;
+    for (sync, intervals) in [("on", [2, 16]), ("off", [15, 16])] {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, CIB.replace("<operations>", monitors)).unwrap();
+        let mut convert = Command::new(env!("CARGO_BIN_EXE_pgbaton"));
+        let script = run(convert.args(["convert", "--sync", sync, "--cib"]).arg(file.path()));
+        let redefine = format!("{}redefine", script.split_once("case ${1-}").unwrap().0);
+        run(Command::new("sh").args(["-c", &redefine]).env("CIB_file", file.path()));
+        let definition = Cib::parse(&fs::read_to_string(&file).unwrap()).unwrap().definition("db").unwrap();
+        assert_eq!(definition.values["sync"], sync);
+        assert_eq!(definition.monitors().map(|op| op.interval.as_secs()).collect::<Vec<_>>(), intervals);
+    }
 }
