@@ -27,6 +27,9 @@ const PROGRESS: &str = "select pg_last_wal_replay_lsn() || \
 
 const STANDS_STILL: &str = "select case when pg_is_in_recovery() then pg_is_wal_replay_paused() else true end";
 
+const SUBSCRIPTIONS: &str = "select datname, quote_ident(subname) as name \
+    from pg_subscription join pg_database db on db.oid = subdbid where subenabled";
+
 pub(super) fn soon() -> Deadline {
     Deadline::after(SHORT)
 }
@@ -261,6 +264,7 @@ impl Server<'_> {
     pub(super) fn close(&self) -> Result<(SystemId, History), Failure> {
         let instance = self.instance;
         self.open()?;
+        self.disable_subscriptions()?;
         stop(instance)?;
         let control = control::read(instance, soon()).map_err(Failure::of)?;
         if control.shutdown_checkpoint().is_none() {
@@ -272,6 +276,26 @@ impl Server<'_> {
             self.write_history(&history)?;
         }
         Ok((control.system, history))
+    }
+
+    /// A publisher never sends again what was confirmed to it. So a subscription would go on without the rows that it
+    /// received after the target, and without an error.
+    fn disable_subscriptions(&self) -> Result<(), Failure> {
+        let session = connect::connect(self.instance, soon()).map_err(Failure::of)?;
+        for row in session.query(SUBSCRIPTIONS, soon()).map_err(Failure::of)? {
+            let (database, name) = (row.text("datname").unwrap_or_default(), row.text("name").unwrap_or_default());
+            let disable = || {
+                let session = connect::to_database(self.instance, database, soon())?;
+                session.query("set default_transaction_read_only = off", soon())?;
+                session.query(&format!("alter subscription {name} disable"), soon())
+            };
+            let which = format!("the subscription {name} of the database {database}");
+            disable().map_err(|why| Failure::generic(format!("{why}; disable {which} yourself, and repeat")))?;
+            (self.say)(&format!(
+                "disabled {which}, which would skip the rows since the target; see pgbaton-backups(7)"
+            ));
+        }
+        Ok(())
     }
 
     /// The server takes the first number without a history file. The archive's own files come first: a placeholder

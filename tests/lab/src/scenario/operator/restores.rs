@@ -23,6 +23,11 @@ pub(crate) fn everything(lab: &Lab) -> Verdict {
     set_up(lab)?;
     let [primary, here, _] = lab.cast()?;
     lab.sql(&primary, "create table orders as select 1 as n")?;
+    lab.sql(
+        &primary,
+        "create subscription \"A feed\" connection 'host=/nowhere' publication p with (connect = false)",
+    )?;
+    lab.sql(&primary, "alter subscription \"A feed\" enable")?;
     back_up(lab)?;
     lab.sql(&primary, "insert into orders values (2)")?;
     lab.expect(&here, "pcs resource disable pgsql-clone --wait=120", &[0])?;
@@ -35,7 +40,8 @@ pub(crate) fn everything(lab: &Lab) -> Verdict {
     )?;
     confirmed(lab, &here, example("--latest")?, 0)?;
     assert_orders(lab, std::slice::from_ref(&here), 2)?;
-    confirmed(lab, &here, example("--accept")?, 0)?;
+    assert_says(&confirmed(lab, &here, example("--accept")?, 0)?, &["disabled the subscription \"A feed\""])?;
+    demand(lab.sql(&here, "select subenabled from pg_subscription")?.trim() == "f", "the subscription goes on")?;
     lab.expect(&here, "pcs resource enable pgsql-clone", &[0])?;
     lab.wait_for_full_strength()?;
     assert_says(&lab.expect(&primary, "pgbaton history", &[0])?, &["restore", "root", "end of the archive"])?;
