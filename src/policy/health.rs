@@ -3,13 +3,14 @@
 //! | wanted | a primary passes | a standby passes |
 //! |---|---|---|
 //! | anything | if the cluster has promoted it, or that is waived | |
+//! | to send it clients | | unless it is [unfit](Unfit) |
 //! | a role | if it is that role | if it is that role |
 //! | a limit for the lag | always | if it streams and is within it: without a stream the lag is unknown |
 //! | a kind of replication | always | if its upstream says so |
 //! | quorum | if the node has it | if the node has it |
 //!
-//! What is wanted and unknown fails the check. What is not wanted need not be known, so a server that is out of
-//! connections keeps its clients.
+//! A lag, a kind of replication or quorum that is wanted and unknown fails the check. Nothing else need be known, so a
+//! server that is out of connections keeps its clients.
 
 use crate::types::{Role, size};
 
@@ -26,6 +27,19 @@ pub struct Wanted {
     pub quorum: bool,
     /// Whether a primary passes that the cluster has not promoted.
     pub accepts_unmanaged: bool,
+    /// Whether a standby passes that is unfit for reads, because the check is not about sending it any.
+    pub accepts_unfit: bool,
+}
+
+/// Why a standby's answers may be wrong, however few bytes it has to replay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unfit {
+    /// It has `recovery_min_apply_delay`.
+    Delayed,
+    /// Its replay is paused.
+    Paused,
+    /// Its library has another collation version than a database's indexes were built with.
+    OtherCollation,
 }
 
 /// Whether commits wait for a standby.
@@ -69,6 +83,8 @@ pub struct Facts {
     pub is_unmanaged: bool,
     /// The bytes that its replay is behind; `None` for a primary.
     pub lag: Option<Result<u64, String>>,
+    /// Why it is known to be unfit for reads, if it is a standby.
+    pub unfit: Option<Unfit>,
     /// How it is replicated to, if that is wanted and it is a standby.
     pub replication: Option<Result<Replication, String>>,
     /// Whether the node has quorum, if that is wanted.
@@ -89,7 +105,8 @@ pub enum Health {
 /// The result, with its reason. Words of a server come only after a colon.
 #[must_use]
 pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
-    let Facts { role, is_unmanaged, lag, replication, quorum } = facts;
+    let Facts { role, is_unmanaged, lag, unfit, replication, quorum } = facts;
+    let unfit = unfit.filter(|_| !wanted.accepts_unfit);
     let (health, detail) = match (quorum, (lag, wanted.max_lag), replication) {
         _ if wanted.role.is_some_and(|wanted| wanted != *role) => return (Health::OtherRole, role.to_string()),
         _ if *is_unmanaged && !wanted.accepts_unmanaged => (Health::Down, "not promoted by the cluster".to_owned()),
@@ -99,6 +116,9 @@ pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
         (_, (Some(Ok(lag)), Some(limit)), _) if *lag > limit => {
             (Health::Down, format!("lag {} is above {}", size(*lag), size(limit)))
         }
+        _ if unfit == Some(Unfit::Delayed) => (Health::OtherRole, "delayed".to_owned()),
+        _ if unfit == Some(Unfit::Paused) => (Health::Down, "replay is paused".to_owned()),
+        _ if unfit == Some(Unfit::OtherCollation) => (Health::Down, "another collation version".to_owned()),
         (.., Some(Err(why))) => (Health::Down, format!("sync_state unknown: {why}")),
         (.., Some(Ok(found))) if wanted.replication != Some(*found) => (Health::OtherRole, found.in_words().to_owned()),
         (_, (Some(Ok(lag)), _), _) => (Health::Up, format!("lag {}", size(*lag))),
@@ -123,9 +143,17 @@ mod tests {
 
     #[test]
     fn what_is_wanted_must_be_known_and_true() {
-        let primary = || Facts { role: Role::Primary, is_unmanaged: false, lag: None, replication: None, quorum: None };
+        let primary = || Facts {
+            role: Role::Primary,
+            is_unmanaged: false,
+            lag: None,
+            unfit: None,
+            replication: None,
+            quorum: None,
+        };
         let standby = |lag| Facts { role: Role::Standby, lag: Some(lag), ..primary() };
         let replicated = |how| Facts { replication: Some(how), ..standby(Ok(0)) };
+        let unfit = |why| Facts { unfit: Some(why), ..standby(Ok(0)) };
         let voted = |quorum| Facts { quorum: Some(quorum), ..primary() };
         let (any, why) = (Wanted::default(), || "why".to_owned());
         let (writes, near) = (Wanted { role: Some(Role::Primary), ..any }, Wanted { max_lag: Some(9), ..any });
@@ -139,6 +167,10 @@ mod tests {
             (near, standby(Ok(9)), Up, "standby, lag 9 B"),
             (near, standby(Ok(10)), Down, "standby, lag 10 B is above 9 B"),
             (near, standby(Err(why())), Down, "standby, lag unknown: why"),
+            (near, unfit(Unfit::Delayed), OtherRole, "standby, delayed"),
+            (any, unfit(Unfit::Paused), Down, "standby, replay is paused"),
+            (any, unfit(Unfit::OtherCollation), Down, "standby, another collation version"),
+            (Wanted { accepts_unfit: true, ..any }, unfit(Unfit::Paused), Up, "standby, lag 0"),
             (sync, primary(), Up, "primary"),
             (sync, replicated(Ok(Replication::Sync)), Up, "standby, lag 0"),
             (sync, replicated(Ok(Replication::Quorum)), OtherRole, "standby, one of a quorum"),

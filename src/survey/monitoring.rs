@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use super::{forewarning, standby_health};
 use crate::cluster::members;
+use crate::instance::files::data_directory;
 use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::process::{processes, progress};
 use crate::instance::server::observe::{self, observe};
-use crate::instance::server::{connect, loaded, standbys, upstream};
+use crate::instance::server::{connect, loaded, reads, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
-use crate::policy::health::{Facts, Replication, Wanted};
+use crate::policy::health::{Facts, Replication, Unfit, Wanted};
 use crate::policy::lag::ReplayLags;
 use crate::policy::loaded_certificate::CertificateMemory;
 use crate::policy::warnings;
@@ -105,6 +106,7 @@ fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Fac
         role,
         is_unmanaged: !is_standby && !marks::is_on(Mark::Promoted, instance),
         lag: is_standby.then(|| lag(instance, session()?, deadline)),
+        unfit: session().ok().filter(|_| is_standby).and_then(|session| unfit(instance, session, deadline)),
         replication: (is_standby && wanted.replication.is_some()).then(|| replication(instance, session()?, deadline)),
         quorum,
     })
@@ -131,6 +133,10 @@ fn lag(instance: &Instance, session: &Session, deadline: Deadline) -> Result<u64
         return Err("stalled".to_owned());
     }
     following.lag().ok_or_else(|| "not streaming".to_owned())
+}
+
+fn unfit(instance: &Instance, session: &Session, deadline: Deadline) -> Option<Unfit> {
+    reads::unfit(session, data_directory::major_version(instance).unwrap_or_default(), deadline).ok()?
 }
 
 /// A standby does not know whether commits wait for it, so its upstream is asked.

@@ -10,6 +10,7 @@ pub mod loaded;
 pub(in crate::instance) mod locked;
 pub mod login;
 pub mod observe;
+pub(crate) mod reads;
 pub mod replay;
 pub mod row;
 pub mod session;

@@ -89,12 +89,12 @@ fn by_path(path: &str, given: Wanted) -> Result<Wanted, Status> {
         "/read-only" => (None, None),
         "/read-only-sync" | "/read-only-synchronous" => (None, Some(Replication::Sync)),
         "/read-only-quorum" => (None, Some(Replication::Quorum)),
-        "/health" => return Ok(Wanted { max_lag: None, ..given }),
-        "/readiness" => return Ok(Wanted { max_lag: given.max_lag.or(Some(ANY_LAG)), ..given }),
+        "/health" => return Ok(Wanted { max_lag: None, accepts_unfit: true, ..given }),
+        "/readiness" => return Ok(Wanted { max_lag: given.max_lag.or(Some(ANY_LAG)), accepts_unfit: true, ..given }),
         _ if STANDBY_LEADER.contains(&path) => (Some(Role::Standby), None),
         _ => return Err(NOT_FOUND),
     };
-    Ok(Wanted { role, replication, ..given })
+    Ok(Wanted { role, replication, accepts_unfit: STANDBY_LEADER.contains(&path), ..given })
 }
 
 /// A condition that is not understood is refused: ignoring it would send clients where they are not wanted.
@@ -146,7 +146,7 @@ mod tests {
             ("/health", None),
         ] {
             let request = Request {
-                wanted: Some(Wanted { max_lag, ..given }),
+                wanted: Some(Wanted { max_lag, accepts_unfit: !target.contains("/read-only"), ..given }),
                 wants_body: false,
                 wants_leader: false,
                 wants_name: false,

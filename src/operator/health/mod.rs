@@ -81,6 +81,7 @@ impl Arguments {
             replication: None,
             quorum: self.quorum,
             accepts_unmanaged: self.unmanaged,
+            accepts_unfit: false,
         }
     }
 

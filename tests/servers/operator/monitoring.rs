@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, as_owner_of_files, bindir, run};
+use crate::support::node::{Node, as_owner_of_files, bindir, major_version, run};
 use crate::support::processes::signal;
 use crate::support::wait_until;
 use nix::sys::signal::Signal;
@@ -109,14 +109,34 @@ fn the_paths_follow_role_replication_and_lag() {
     }
 
     fall_behind(&primary, standby);
-    assert_eq!(passing(standby), "/replica /read-only /async /health /readiness /liveness");
+    assert_eq!(passing(standby), "/health /readiness /liveness");
     assert!(health(standby, "standby --max-lag 1MB").ends_with("MB is above 1.0 MB"));
+    assert_eq!(health(standby, "standby"), "no: standby, replay is paused");
+    standby.sql("select pg_wal_replay_resume()");
 
     primary.crash();
     assert_eq!(passing(&primary), "/liveness");
     assert_eq!(agent(&primary), "down ready #no server answers\n");
     wait_until("no stream", || health(standby, "any --max-lag 1TB") == "no: standby, lag unknown: not streaming");
     assert_eq!(passing(standby), "/replica /read-only /health /liveness");
+}
+
+#[test]
+fn a_standby_that_would_give_old_or_wrong_answers_gets_no_reads() {
+    let (primary, standbys) = Cluster::new().replicating("srv1", &["srv2"]);
+    let says = |words: &str| wait_until(words, || health(&standbys[0], "standby --max-lag 16MB").starts_with(words));
+    for (delay, words) in [("1h", "no: standby, delayed"), ("0", "yes")] {
+        standbys[0].configure(&format!("recovery_min_apply_delay = {delay}"));
+        standbys[0].sql("select pg_reload_conf()");
+        says(words);
+    }
+    if major_version() >= 15 && primary.sql("select count(*) from pg_collation where collprovider = 'i'") != "0" {
+        let icu = "template template0 encoding utf8 locale_provider icu icu_locale 'en'";
+        primary.sql(&format!("create database shop {icu} collation_version '1'"));
+        says("no: standby, another collation version");
+        primary.sql("alter database shop refresh collation version");
+        says("yes");
+    }
 }
 
 #[test]
