@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes a standby replay late, and keeps promotions, synchronous commits and read-address.sh's address away from it, with pcs.
+# Makes a standby replay late, and keeps promotions, synchronous commits and reads away from it, with pcs.
 # Run it as root on that standby; every setting can be given in the environment. See pgbaton-reads(7).
 #
 # Before: a cluster that runs the resource pgsql, and has another standby.

@@ -79,8 +79,8 @@ pub(crate) fn address(lab: &Lab) -> Verdict {
         lab.sql(&primary, &format!("select pid from pg_stat_replication where application_name = '{second}'"))?;
     lab.run(&primary, &["kill", "-STOP", sender.trim()])?;
     lab.write_wal(&primary, 32)?;
-    wait_for_address_on(lab, &[])?;
-    assert_says(&type_example(lab, &primary, "connect_timeout")?, &["192.0.2.100 | f"])?;
+    wait_for_address_on(lab, &[&primary])?;
+    assert_says(&type_example(lab, &primary, "connect_timeout")?, &["192.0.2.99 | f"])?;
     lab.run(&primary, &["kill", "-CONT", sender.trim()])?;
     wait_for_address_on(lab, &[&second])?;
 

@@ -24,8 +24,9 @@ pub(crate) fn haproxy_follows(lab: &Lab) -> Verdict {
     let second = &standbys[0];
     lab.sql(second, "select pg_wal_replay_pause()")?;
     let lagged = lab.write_wal(&first, 24).and_then(|()| assert_routes(lab, &proxy, &first, &standbys[1..]));
+    let fallen_back = lagged.and_then(|()| reads_fall_back_to_the_primary(lab, &proxy, &first, &standbys[1]));
     lab.sql(second, "select pg_wal_replay_resume()")?;
-    lagged?;
+    fallen_back?;
     assert_routes(lab, &proxy, &first, &standbys)?;
 
     lab.switch_over_to(second)?;
@@ -46,6 +47,22 @@ pub(crate) fn haproxy_follows(lab: &Lab) -> Verdict {
     lab.expect(&third, "pgbaton health primary --quorum && pgbaton metrics | promtool check metrics", &[0])?;
     client.stop()?.assert_nothing_lost()?;
     lab.assert_no_failures()
+}
+
+/// The last standby that has served reads is delayed, with next to nothing to replay.
+fn reads_fall_back_to_the_primary(lab: &Lab, proxy: &Haproxy, primary: &str, standby: &str) -> Verdict {
+    let delay_by = |time: &str| {
+        lab.sql(standby, &format!("alter system set recovery_min_apply_delay = '{time}'"))?;
+        lab.sql(standby, "select pg_reload_conf()")
+    };
+    delay_by("1h")?;
+    let psql = format!("psql -XAt -h {} -p 5001 -c 'show cluster_name' postgres client", proxy.address);
+    let reached = proxy.wait_until("standbys", "UP", &[]).and_then(|()| lab.expect(primary, &psql, &[0]));
+    delay_by("0")?;
+    match reached? {
+        node if node.trim() == primary => Ok(()),
+        node => unexpected(format!("reads should fall back to {primary}, and went to {node}")),
+    }
 }
 
 /// HAProxy comes to see the servers so, and connections through it reach exactly those.
