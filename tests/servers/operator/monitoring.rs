@@ -130,9 +130,10 @@ fn a_standby_that_would_give_old_or_wrong_answers_gets_no_reads() {
         standbys[0].sql("select pg_reload_conf()");
         says(words);
     }
-    if major_version() >= 15 && primary.sql("select count(*) from pg_collation where collprovider = 'i'") != "0" {
-        let icu = "template template0 encoding utf8 locale_provider icu icu_locale 'en'";
-        primary.sql(&format!("create database shop {icu} collation_version '1'"));
+    if major_version() >= 15 {
+        // The version is the library's, so the locale need not be installed.
+        primary.sql("create database shop");
+        primary.sql("update pg_database set datcollate = 'en_US.UTF-8', datcollversion = '1' where datname = 'shop'");
         says("no: standby, another collation version");
         primary.sql("alter database shop refresh collation version");
         says("yes");

@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, bindir, major_version, run};
-use crate::support::processes::{await_titled, signal};
+use crate::support::processes::signal;
 use crate::support::wait_until;
 
 const LOG_EVERYTHING: &str = "log_statement = all\nlog_min_duration_statement = 0\nlog_connections = on\n\
@@ -47,7 +47,9 @@ fn be_a_client(node: &Node) {
     STATEMENTS.iter().for_each(|statement| drop(client.simple_query(statement)));
     client.query("select $1::text", &[&"hush"]).unwrap();
     let sleeper = std::thread::spawn(move || drop(client.simple_query("select 'hush', pg_sleep(60)")));
-    signal(await_titled(&node.data, "SELECT"), Signal::SIGKILL);
+    let sleeping = || node.sql("select pid from pg_stat_activity where wait_event = 'PgSleep'");
+    wait_until("the query runs", || !sleeping().is_empty());
+    signal(sleeping().parse().unwrap(), Signal::SIGKILL);
     sleeper.join().unwrap();
     wait_until("the server has exited", || node.postmaster().is_none());
 }
