@@ -178,6 +178,7 @@ pub(crate) fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on:
         record: record.to_string(),
         final_position: of_primary.and_then(|(_, mut attributes)| attributes.remove(&left_name(cluster))),
         claim: cib.property(&claim::name(cluster)),
+        has_unlogged: false,
         is_rolled_back: false,
     })
 }

@@ -18,6 +18,7 @@ pub(crate) mod shared_hba;
 pub mod shared_settings;
 pub mod signal_file;
 pub(crate) mod translations;
+pub(crate) mod unlogged;
 pub(crate) mod usage;
 pub(crate) mod validity;
 pub mod volume;

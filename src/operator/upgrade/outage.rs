@@ -7,8 +7,9 @@ use super::run::Run;
 use crate::cluster::held::sweep;
 use crate::cluster::upgrade::{self as in_cib, Commit};
 use crate::cluster::{ClusterError, promotion_history};
+use crate::instance::files::unlogged;
 use crate::instance::process::processes;
-use crate::instance::upgrade::marker::Upgrade;
+use crate::instance::upgrade::marker::{Upgrade, with_layout};
 use crate::instance::upgrade::{database, pg_upgrade, prepare};
 use crate::operator::error::{Error, Exit, refused, refused_unchanged};
 use crate::operator::held;
@@ -18,9 +19,10 @@ use crate::operator::pgbouncer::reconnect;
 use crate::operator::{change, course};
 use crate::policy::upgrade::plan::{Layout, Method};
 use crate::policy::upgrade::progress::{Phase, Stage, Unfinished, has_last_commits};
+use crate::policy::upgrade::rollback::WayBack;
 use crate::survey::site;
 use crate::sys::{Deadline, Pace, concurrently, now};
-use crate::types::{History, Intent, NodeName, Record, SystemId, Timeline, joined};
+use crate::types::{History, Intent, NodeName, Record, SystemId, Timeline, UnloggedData, joined};
 
 fn state(run: &Run<'_>, upgrade: &Upgrade, stage: Stage) -> Unfinished {
     Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, stage }
@@ -102,12 +104,20 @@ pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted,
     let (cluster, cib) = (&context.cluster, &context.snapshot.cib);
     let all = now.others().map(|member| &member.name).chain([&run.node]);
     let whole_on = all.filter(|node| plan.method(node) == Method::Clone).map(NodeName::to_string).collect();
-    let way_back = in_cib::way_back_from(cluster, cib, plan, whole_on);
+    let has_unlogged = upgrade.method == Method::Upgrade && keeps_unlogged(&now, upgrade);
+    let way_back = in_cib::way_back_from(cluster, cib, plan, whole_on).map(|it| WayBack { has_unlogged, ..it });
     let commit =
         Commit { plan, upgrade: &state(run, upgrade, Stage::Committed), record: &record, is_synchronous, way_back };
     in_cib::commit(cluster, cib, &commit, context.options.deadline(10)).map_err(|why| run.unfinished(why))?;
     context.out.step("committed: the resource has the new paths, and the records are replaced");
     Ok(Converted::Committed)
+}
+
+/// Whether the new primary will stay down for its unlogged tables until it is elected. In doubt it does.
+fn keeps_unlogged(run: &Run<'_>, upgrade: &Upgrade) -> bool {
+    let new = with_layout(&run.instance, &upgrade.plan.new);
+    run.context.definition.parameters().unlogged() != Ok(UnloggedData::Discard)
+        && unlogged::has_relations(&new, run.patience()).unwrap_or(true)
 }
 
 fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, String> {

@@ -155,6 +155,7 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
         last_primary,
         is_last_primary_present: rules::may_have_database(status, last_primary),
         timeline,
+        has_unlogged: way_back.has_unlogged,
         serving: progress::serving(status),
         new_data_here: rollback::new_data(&run.instance, run.context.options.deadline(60)),
         are_writes_given_up: run.arguments.give_up_writes,
@@ -193,6 +194,9 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
     }
     if loss == Loss::AllSinceCommit {
         warn_of_subscriptions(run, way_back);
+        if way_back.has_unlogged {
+            run.warn("this empties the unlogged tables, which no standby has; dump them first if you need their rows");
+        }
     }
     say(&format!("each node keeps what it has of PostgreSQL {to} aside, and takes its old data back or is cloned"));
     let has_copy = |it: &&Member| it.role.is_some() && !rules::is_empty(it);

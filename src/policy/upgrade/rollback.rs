@@ -3,6 +3,7 @@
 //! | the new version | a rollback |
 //! |---|---|
 //! | has not been let start | gives up nothing |
+//! | has got the unlogged tables, which no copy of the old data has | counts as having changed rows |
 //! | has its last primary here, whose WAL changes no row | gives up nothing |
 //! | has it here, with such a change | is refused, unless the administrator gives up all since the commit |
 //! | has it on another node that is present, and no promotion | gives up nothing |
@@ -33,6 +34,9 @@ pub(crate) struct WayBack {
     pub(crate) record: String,
     pub(crate) final_position: Option<String>,
     pub(crate) claim: Option<String>,
+    /// The new version has got unlogged tables to keep. So it may take writes on its first timeline, without a promotion.
+    #[serde(default)]
+    pub(crate) has_unlogged: bool,
     /// It tells a node that returns later that the old paths are meant, and not those of an outdated CIB.
     pub(crate) is_rolled_back: bool,
 }
@@ -58,6 +62,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) is_last_primary_present: bool,
     /// The highest that the new version is known to have used. `pg_upgrade` leaves it on the first.
     pub(crate) timeline: Timeline,
+    /// See [`WayBack::has_unlogged`].
+    pub(crate) has_unlogged: bool,
     /// A node that is promoted, or follows a primary.
     pub(crate) serving: Option<&'a NodeName>,
     pub(crate) new_data_here: NewData,
@@ -67,6 +73,12 @@ pub(crate) struct Facts<'a> {
     pub(crate) has_whole_old_data: bool,
     /// The other present nodes that should have that.
     pub(crate) others_with_old_data: Vec<&'a NodeName>,
+}
+
+impl Facts<'_> {
+    fn may_have_had_primary(&self) -> bool {
+        self.timeline > Timeline(1) || self.has_unlogged
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,6 +94,8 @@ pub(crate) enum Refusal {
         "the new version has taken writes, be it only the statistics; to go back without them, add --give-up-writes"
     )]
     Written,
+    #[error("only the new version has the rows of unlogged tables; to go back without them, add --give-up-writes")]
+    Unlogged,
     #[error("only {0} can tell whether the new version has taken writes; run the command there")]
     KnownTo(NodeName),
     #[error("the new version serves on {0}; see pgbaton status")]
@@ -111,7 +125,7 @@ pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     let loss = loss(facts)?;
     // Any other node would refer to this one.
     let is_only_judge =
-        facts.last_primary == facts.here && facts.is_last_primary_present && facts.timeline > Timeline(1);
+        facts.last_primary == facts.here && facts.is_last_primary_present && facts.may_have_had_primary();
     match facts.others_with_old_data.first() {
         _ if facts.has_whole_old_data => Ok(loss),
         Some(node) if is_only_judge => Err(Refusal::Unconfirmed((*node).clone())),
@@ -128,13 +142,14 @@ pub(crate) fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     if facts.last_primary == facts.here {
         match facts.new_data_here {
             NewData::Unwritten(_) | NewData::Written if facts.are_writes_given_up => return Ok(Loss::AllSinceCommit),
+            NewData::Unwritten(_) if facts.has_unlogged => return Err(Refusal::Unlogged),
             // A higher one is that of another node's promotion.
             NewData::Unwritten(own) if facts.timeline <= own => return Ok(Loss::Nothing),
             NewData::Unwritten(_) | NewData::Written => return Err(Refusal::Written),
             NewData::Missing => {}
         }
     } else if facts.is_last_primary_present {
-        let was_promoted = facts.timeline > Timeline(1);
+        let was_promoted = facts.may_have_had_primary();
         return if was_promoted { Err(Refusal::KnownTo(facts.last_primary.clone())) } else { Ok(Loss::Nothing) };
     }
     match facts.serving {
@@ -159,6 +174,7 @@ mod tests {
             timeline: Timeline(2),
             serving: None,
             new_data_here: NewData::Missing,
+            has_unlogged: false,
             are_writes_given_up: false,
             has_whole_old_data: true,
             others_with_old_data: Vec::new(),
@@ -171,6 +187,19 @@ mod tests {
     fn nothing_is_given_up_before_a_promotion() {
         assert_eq!(verdict(|it, _| (it.was_released, it.is_last_primary_present) = (false, false)), Ok(Loss::Nothing));
         assert_eq!(verdict(|it, _| it.timeline = Timeline(1)), Ok(Loss::Nothing));
+    }
+
+    #[test]
+    fn unlogged_tables_are_given_up_only_on_request() {
+        let after_start = |here: usize, are_writes_given_up| {
+            verdict(|it, nodes| {
+                (it.has_unlogged, it.timeline, it.new_data_here) = (true, Timeline(1), NewData::Unwritten(Timeline(1)));
+                (it.here, it.are_writes_given_up) = (nodes[here], are_writes_given_up);
+            })
+        };
+        assert_eq!(after_start(2, false), Err(Refusal::KnownTo(node("srv1"))));
+        assert_eq!(after_start(0, false), Err(Refusal::Unlogged));
+        assert_eq!(after_start(0, true), Ok(Loss::AllSinceCommit));
     }
 
     #[test]
