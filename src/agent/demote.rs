@@ -173,7 +173,7 @@ fn start_after(
     withdrawing.published.extend(archive::begin_handing_over(cx));
     let left = final_position::record_checkpoint(cx, ending);
     let stays_down = cx.notes.load().transition.is_stop_planned() && is_stopping_for_upgrade(cx.instance());
-    let started = if stays_down { Ok(()) } else { deferred_start::start_or_defer(cx, launching, has_all_wal) };
+    let started = if stays_down { Ok(()) } else { deferred_start::start_or_defer(cx, ending, launching, has_all_wal) };
     final_position::finish_publishing(cx, left);
     publication::finish_withdrawing(cx, withdrawing.published);
     slots::finish_withdrawing_hold(cx, withdrawing.hold);

@@ -118,6 +118,9 @@ fn follow_new_primary(cx: &Context) {
         remedy::after_failover(cx, timeline);
         begin_reconnecting(cx, timeline);
     }
+    if let (true, Some(timeline)) = (has_server, found.resumed_timeline()) {
+        begin_reconnecting(cx, timeline);
+    }
     conclusion::note(cx, found);
 }
 

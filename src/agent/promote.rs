@@ -6,7 +6,7 @@ use super::context::{Context, Outcome, out_of_time};
 use super::steps::clients::{listing, waking};
 use super::steps::election::{confirmation, poll};
 use super::steps::primary::promotion::{self, Attempt};
-use super::steps::primary::{origin, second_promotion};
+use super::steps::primary::{origin, resumption, second_promotion};
 use super::steps::server::relaunch::{self, Launching};
 use super::steps::server::takeover::{self, Check};
 use super::steps::server::{overrides, startup};
@@ -34,8 +34,13 @@ enum Recovery {
 
 /// Makes this standby the primary. Starts the server if it is down and waits for its recovery, then has the
 /// election confirmed and promotes. A hanging archive causes a restart without it; a stuck server fails the action
-/// early if another node can take over. An existing primary is accepted only if the agent promoted it.
+/// early if another node can take over. An existing primary is accepted only if the agent promoted it. A last primary that
+/// has stayed down for its unlogged tables is started as a primary instead, if the election allows that.
 pub(crate) fn run(cx: &Context) -> Outcome {
+    let has_resumed = resumption::resume(cx).inspect_err(|_| poll::stop_waiting_for_new_votes(cx))?;
+    if has_resumed {
+        return Ok(ExitCode::Success);
+    }
     cx.notes.change(|notes| notes.transition.cancel_deferred_start());
     let mut launched = relaunch::as_noted(cx);
     let mut pace = Pace::up_to(Duration::from_millis(25));

@@ -1,4 +1,5 @@
-//! `start`: runs the instance as a standby, whatever its previous role.
+//! `start`: runs the instance as a standby, whatever its previous role. Only a last primary with unlogged tables stays
+//! down until the election.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use super::fallback::Fallback;
 use super::notes::Event;
 use super::steps::election::{candidacy, unmonitored};
 use super::steps::server::takeover::Check;
-use super::steps::server::{deferred_start, startup};
+use super::steps::server::{deferred_start, relaunch, startup, unlogged};
 use super::steps::{checks, follow};
 use crate::instance::process::processes;
 use crate::sys::{Pace, concurrently};
@@ -34,8 +35,17 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         candidacy::stand_if_nobody_is_promoted(cx, stands, durable.as_ref());
         durable
     };
-    let (durable, started) = concurrently(stand, || startup::become_standby(cx, Check::Configuration));
+    let launch = || {
+        let mut launching = relaunch::as_noted(cx);
+        launching.may_await_election = true;
+        startup::launch_standby(cx, Check::Configuration, launching)
+    };
+    let (durable, started) = concurrently(stand, launch);
     started?;
+    if unlogged::is_waiting(cx) {
+        unlogged::ask_to_be_picked(cx);
+        return Ok(ExitCode::Success);
+    }
     let last_primary = durable.as_ref().and_then(|durable| durable.record.as_ref());
     checks::stop_for(cx, last_primary.and_then(|last| cx.comparison().foreign_system_error(last)).as_slice())?;
     follow::after_start(cx);
@@ -46,5 +56,5 @@ pub(crate) fn run(cx: &Context) -> Outcome {
 fn await_launch(cx: &Context) {
     let mut pace = Pace::up_to(Duration::from_millis(10));
     let moment = cx.deadline().at_most(Duration::from_secs(1));
-    while !processes::is_running(cx.instance()) && pace.step(moment) {}
+    while !processes::is_running(cx.instance()) && !unlogged::is_waiting(cx) && pace.step(moment) {}
 }

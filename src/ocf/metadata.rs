@@ -12,12 +12,12 @@ use crate::types::for_xml;
 pub const SUMMARY: &str = "PostgreSQL primary and standbys, elected by WAL position";
 
 /// The agent in a few sentences, with literal text between backticks.
-pub const DESCRIPTION: &str = "Manages PostgreSQL streaming replication as a promotable clone. Every instance starts \
-    as a standby. Before Pacemaker promotes one, the nodes compare their WAL positions: a node that lacks WAL which \
-    another node has is not promoted. Quorum, fencing, membership and the virtual IP address remain with Pacemaker and \
-    Corosync. Every instance needs `recovery_target_timeline=latest`, `hot_standby=on`, and a `primary_conninfo` whose \
-    `application_name` is the name of its node. The parameters shared with `ocf:heartbeat:pgsqlms` have the same \
-    meanings and, except for `pghost`, the same defaults.";
+pub const DESCRIPTION: &str = "Manages PostgreSQL streaming replication as a promotable clone. No instance takes \
+    writes at its start. Before Pacemaker promotes one, the nodes compare their WAL positions: a node that lacks WAL \
+    which another node has is not promoted. Quorum, fencing, membership and the virtual IP address remain with \
+    Pacemaker and Corosync. Every instance needs `recovery_target_timeline=latest`, `hot_standby=on`, and a \
+    `primary_conninfo` whose `application_name` is the name of its node. The parameters shared with \
+    `ocf:heartbeat:pgsqlms` have the same meanings and, except for `pghost`, the same defaults.";
 
 /// The meta attributes that the clone needs, each with the reason.
 pub const CLONE_ATTRIBUTES: [(&str, &str); 3] = [

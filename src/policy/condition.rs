@@ -282,6 +282,11 @@ impl Condition {
         Self::degraded_standby(Activity::Recovering, "it is started once the virtual address has left its node")
     }
 
+    /// The last primary, while it stays down for its unlogged tables.
+    pub(crate) fn awaiting_election() -> Self {
+        Self::degraded_standby(Activity::Recovering, "it is started after the election, to keep its unlogged tables")
+    }
+
     /// A standby whose upstream is its own server.
     #[must_use]
     pub fn own_upstream() -> Self {

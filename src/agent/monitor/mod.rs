@@ -13,7 +13,7 @@ use super::steps::clients::listing;
 use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
-use super::steps::server::{recovery, takeover};
+use super::steps::server::{recovery, takeover, unlogged};
 use super::steps::{login_refused, rejoin, remedy, site};
 use crate::cluster::attributes;
 use crate::instance::Watch;
@@ -39,6 +39,7 @@ pub(crate) fn run(cx: &mut Context) -> Outcome {
                 unmonitored::note_monitored(cx);
                 return Ok(report::publish(cx, &Condition::awaiting_departure()));
             }
+            Progress::AwaitsElection => return Ok(await_election(cx)),
             Progress::Started if cx.deadline().remaining() < time * 3 / 4 => return Ok(ExitCode::Success),
             Progress::Started | Progress::NotDeferred => {}
         }
@@ -52,6 +53,13 @@ pub(crate) fn run(cx: &mut Context) -> Outcome {
         unmonitored::note_monitored(cx);
     }
     Ok(code)
+}
+
+/// For the last primary, while it stays down for its unlogged tables.
+fn await_election(cx: &Context) -> ExitCode {
+    let why_not = candidacy::stand_if_possible(cx);
+    unlogged::ask_to_be_picked(cx);
+    report::publish(cx, &why_not.map_or_else(Condition::awaiting_election, Condition::not_to_be_promoted))
 }
 
 fn monitor_server(cx: &mut Context) -> Outcome {

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::as_owner::{self, AsOwnerError};
-use super::io::{create_new, sync_directory};
+use super::io::{create_new, remove_file, sync_directory};
 use crate::instance::Instance;
 use crate::sys::{Deadline, IdentityError};
 
@@ -62,6 +62,12 @@ pub fn has_promote_signal(instance: &Instance) -> bool {
 /// When the file cannot be created.
 pub fn write_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
     in_data_directory(instance, "standby.signal", make_standby, deadline)
+}
+
+/// Removes `standby.signal` durably, so that the next start makes a primary.
+pub(crate) fn remove_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
+    let remove = |data: &Path| remove_file(&data.join("standby.signal")).and_then(|()| sync_directory(data));
+    in_data_directory(instance, "standby.signal", remove, deadline)
 }
 
 pub(in crate::instance) fn in_data_directory(

@@ -18,6 +18,9 @@ pub(crate) mod overruling;
 pub mod patience;
 // Public only for the model checker.
 #[doc(hidden)]
+pub mod resumption;
+// Public only for the model checker.
+#[doc(hidden)]
 pub mod round;
 pub mod rules;
 pub mod scores;

@@ -91,6 +91,12 @@ pub(crate) fn need(own: &NodeName, candidate: &NodeName, has_all_wal: &[String],
     if lacks_nothing && !is_repeated { Need::Nothing } else { Need::StartAfterDeparture }
 }
 
+/// The same for a last primary that stays down for its unlogged tables. A candidate that lacks its WAL yields to it at
+/// first, and has to fetch that WAL only if it is `picked` again.
+pub(crate) fn need_while_waiting(own: &NodeName, candidate: &NodeName, picked: Option<&NodeName>) -> Need {
+    if candidate != own && picked == Some(candidate) { Need::StartAtOnce } else { Need::Nothing }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,6 +8,7 @@ mod manual_promotion;
 mod name_lookup;
 mod newer_formats;
 mod replay;
+mod resumption;
 mod scores;
 mod skipped_timelines;
 mod switchover;

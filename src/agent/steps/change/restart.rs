@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::configuration;
-use crate::agent::context::{Context, out_of_time};
+use crate::agent::context::Context;
 use crate::agent::steps::primary::origin;
 use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::server::{startup, stopping};
 use crate::instance::Session;
 use crate::instance::files::{signal_file, validity};
-use crate::instance::process::{launch, progress};
+use crate::instance::process::progress;
 use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, observe};
 use crate::policy::change::orders::objection_to_restart;
@@ -17,7 +17,6 @@ use crate::policy::election::origin::Origin;
 use crate::policy::next_start::Harm;
 use crate::survey::next_start;
 use crate::survey::node::ONE_LOOK;
-use crate::sys::Pace;
 use crate::types::{Failure, Reply, Role, State};
 
 /// Restarts a server that has this role.
@@ -93,34 +92,16 @@ fn check_primary(cx: &Context, session: &Session) -> Result<(), String> {
     Ok(())
 }
 
-/// The only start as a primary. Pacemaker promotes nobody while this action runs, unless it has fenced this node. If
+/// Pacemaker promotes nobody while this action runs, unless it has fenced this node. If
 /// the action is killed, the instance is recovered like any failed primary. So is one that does not start: earlier
 /// settings are only tried on a standby, since commits may depend on the present ones.
 fn restart_primary(cx: &Context, session: Option<Session>) -> Result<(), Failure> {
     let senders = session.map(|session| stopping::outside_senders(cx, &session)).unwrap_or_default();
     configuration::prepare_launch(cx);
     stopping::end(cx, cx.deadline().remaining() * 6 / 10, &senders, &|| false)?;
-    if let Some(words) = launch_primary(cx)? {
+    if let Some(words) = startup::launch_primary(cx)? {
         return Err(Failure::generic(format!("{words}; the server exited during startup")));
     }
     configuration::note_started(cx);
     Ok(())
-}
-
-/// Waits until the server answers, or returns its last words.
-fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
-    launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
-    log::info!("starting the server again as the primary");
-    let mut server = launch::spawn(cx.instance(), &[])?;
-    let patience = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(ONE_LOOK));
-    let mut pace = Pace::up_to(Duration::from_millis(25));
-    while !matches!(cx.node.state(), State::Running(_) | State::Restricted { .. }) {
-        if server.ended().is_some() {
-            return Ok(Some(launch::last_words(cx.instance(), &server)));
-        }
-        if !pace.step(patience) {
-            return Err(out_of_time(&cx.request, "the server is still starting"));
-        }
-    }
-    Ok(None)
 }

@@ -3,8 +3,11 @@
 
 use super::final_position;
 use crate::agent::context::Context;
+use crate::cluster::record;
+use crate::policy::election::ballots::ballot_of;
 use crate::policy::election::patience::is_decided;
-use crate::types::{Failure, Timeline};
+use crate::survey::timeline::QUESTIONS;
+use crate::types::{Ballot, Failure, Timeline};
 
 /// What the post-promote notification shows to a node that was not the candidate.
 #[derive(Clone, Copy, Debug)]
@@ -12,6 +15,8 @@ pub(crate) struct Conclusion {
     /// The highest timeline that a candidate has reserved on this node.
     reserved: Option<Timeline>,
     is_decided: bool,
+    /// The timeline on which the last primary goes on, if it was started as a primary again.
+    resumed: Option<Timeline>,
 }
 
 impl Conclusion {
@@ -24,7 +29,13 @@ impl Conclusion {
         log::debug!(
             "verdict on whether the election is over: {is_decided}, from the timeline {number:?} after {before:?}"
         );
-        Conclusion { reserved: reserved.flatten(), is_decided }
+        let resumed = if is_decided { None } else { resumed_timeline(cx) };
+        Conclusion { reserved: reserved.flatten(), is_decided, resumed }
+    }
+
+    /// The last primary's timeline, if it goes on with that.
+    pub(crate) fn resumed_timeline(self) -> Option<Timeline> {
+        self.resumed
     }
 
     /// The new primary's timeline, if there is a new primary and that is known.
@@ -33,8 +44,19 @@ impl Conclusion {
     }
 }
 
+/// A last primary that resumes reserves no timeline. It discards the votes, which a refused candidate does not.
+fn resumed_timeline(cx: &Context) -> Option<Timeline> {
+    let (own, candidate) = (cx.node.name().ok()?, cx.notes.load().election.picked()?);
+    if matches!(ballot_of(&own, &cx.records().ballots().ok()?), Some(Ballot::Vote(..))) {
+        return None;
+    }
+    let record = record::read(cx.cluster(), cx.deadline().at_most(QUESTIONS)).ok()??.ok()?;
+    let has_resumed = record.primary == candidate && !cx.primaries().is_reloaded(candidate.as_str());
+    has_resumed.then(|| record.history.last().timeline)
+}
+
 /// Forgets an election that is over, and notes the timeline for the next.
-pub(crate) fn note(cx: &Context, Conclusion { reserved, is_decided }: Conclusion) {
+pub(crate) fn note(cx: &Context, Conclusion { reserved, is_decided, resumed }: Conclusion) {
     // The second promotion of a reloaded primary reserves no timeline, and succeeds even if votes are left.
     let candidates = &cx.request.notification.promote;
     let was_reloaded = !is_decided && candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));
@@ -44,8 +66,12 @@ pub(crate) fn note(cx: &Context, Conclusion { reserved, is_decided }: Conclusion
         }
     }
     cx.notes.change(|notes| {
-        if is_decided || was_reloaded {
+        if is_decided || was_reloaded || resumed.is_some() {
             notes.election.forget();
+        }
+        // No new timeline ends that doubt.
+        if resumed.is_some() {
+            notes.presence.doubted_timeline = None;
         }
         notes.election.reserved_timeline = reserved.map(|timeline| timeline.0);
     });

@@ -14,22 +14,23 @@ use crate::agent::context::Context;
 use crate::agent::steps::site::guard::{self, Allowed};
 use crate::agent::steps::sync;
 use crate::cluster::{ballots, members, reserved};
-use crate::instance::Session;
 use crate::instance::files::promise;
 use crate::instance::wal::gap;
+use crate::instance::{Session, position};
 use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
 use crate::policy::election::catch_up::refuse_stale_votes;
 use crate::policy::election::confirmation::{Step, next};
 use crate::policy::election::count::Round;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{DELIVERY, Wait, wait_for};
+use crate::policy::election::resumption;
 use crate::policy::election::rules::{Grounds, electorate};
 use crate::policy::election::words::{unsent_in_words, verdict_for_log};
 use crate::policy::lifecycle::promote::stand_ins;
 use crate::policy::sync::target::{Known, trusted};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace, concurrently};
-use crate::types::{Ballot, Failure, NodeName, Position, Recorded, Timeline, Vote};
+use crate::types::{Ballot, Failure, NodeName, Position, Recorded, SystemId, Timeline, Vote};
 
 /// How long a node may still be listed as present after its attributes have disappeared.
 const NOTICED: Duration = Duration::from_secs(3);
@@ -49,6 +50,15 @@ pub(crate) enum Confirmation {
     },
     /// The server must be restarted for its commits to wait for standbys. No vote is discarded and no ID reserved yet.
     RestartFirst,
+}
+
+/// Whether the last primary may be started as a primary.
+#[derive(Debug)]
+pub(crate) enum Resumption {
+    /// The votes are discarded, and its files have the `synchronous_standby_names` that it needs.
+    Confirmed,
+    /// For this reason it has to be promoted. Nothing was changed.
+    Impossible(String),
 }
 
 /// An election that this node has won.
@@ -163,6 +173,47 @@ pub(crate) fn confirm(
     Ok(Confirmation::Confirmed { stand_ins: elected.stand_ins.clone(), reserved })
 }
 
+/// Like [`confirm`], for a last primary whose server is down. It reserves no timeline ID.
+///
+/// # Errors
+/// When no election was held, or it does not allow the promotion.
+pub(crate) fn confirm_resumption(cx: &Context, system: SystemId) -> Result<Resumption, Failure> {
+    let allowed = guard::allow_promotion(cx).inspect_err(|_| guard::note_refusal(cx))?;
+    if let Allowed::Activation { .. } = allowed {
+        return Ok(Resumption::Impossible("the other site has had the primary".to_owned()));
+    }
+    let own = cx.node.name()?;
+    let (mut awaited_own_vote, mut awaited_votes) = (None, None);
+    loop {
+        let by_files = || Some(position::vote_by_files(cx.instance(), cx.deadline()));
+        let Some(Facts { vote, among, ballots, records, .. }) = gather_facts(cx, &own, None, by_files, &[])? else {
+            wait_for_own_vote(cx, &mut awaited_own_vote)?;
+            continue;
+        };
+        let round =
+            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &records, insists: true };
+        let verdict = poll::judge_and_note_voters(cx, round)?;
+        let words = verdict_for_log(&verdict, &own, cx.cluster().resource());
+        match next(round, &verdict) {
+            Step::Promote { grounds, .. } => {
+                let present = members::present(cx.deadline())?;
+                if let Some(obstacle) = resumption::obstacle(&own, system, grounds, &records, &present) {
+                    return Ok(Resumption::Impossible(obstacle.to_string()));
+                }
+                log::info!("election of {own}: {words}");
+                // The server is down, so its next start puts the setting into effect.
+                secure_commits(cx, round, grounds, None)?;
+                let elected = note_victory(cx, round, grounds.ours, SyncSetting::InEffect);
+                ballots::discard(cx.cluster(), &elected.voters, cx.deadline())?;
+                return Ok(Resumption::Confirmed);
+            }
+            Step::Fetch { .. } | Step::AwaitReplay => return Ok(Resumption::Impossible(words)),
+            Step::AwaitVotes(others) => wait_for_votes(cx, &mut awaited_votes, others, &words)?,
+            Step::Refuse => return Err(Failure::generic(words)),
+        }
+    }
+}
+
 /// The result of the election, if it allows the promotion. WAL is first fetched from a node that is ahead:
 /// Pacemaker promotes this node whatever the scores say, and refusing costs a failure and a restart.
 fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Elected, Failure> {
@@ -172,7 +223,8 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
     let mut awaited_votes = None;
     let mut awaited_replay = None;
     loop {
-        let Some(facts) = gather_facts(cx, &own, session, &fetches.lost)? else {
+        let settled = || voter::settled_position(cx, session);
+        let Some(facts) = gather_facts(cx, &own, session, settled, &fetches.lost)? else {
             wait_for_own_vote(cx, &mut awaited_own_vote)?;
             continue;
         };
@@ -230,10 +282,11 @@ fn gather_facts(
     cx: &Context,
     own: &NodeName,
     session: Option<&Session>,
+    settled: impl FnOnce() -> Option<Vote>,
     lost: &[NodeName],
 ) -> Result<Option<Facts>, Failure> {
     let read = || cx.records().while_reading_durable(|| cx.records().ballots());
-    let ((ballots, records), settled_vote) = concurrently(read, || voter::settled_position(cx, session));
+    let ((ballots, records), settled_vote) = concurrently(read, settled);
     let ballots = ballots?;
     // Every promotion discards the votes, so one of this node's shows that the nodes were asked since the last.
     let Some(Ballot::Vote(voted_among, _)) = ballot_of(own, &ballots) else {

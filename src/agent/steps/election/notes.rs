@@ -53,6 +53,11 @@ impl ElectionNotes {
         self.picked.as_ref()?.parse().ok()
     }
 
+    /// How many times in a row Pacemaker has picked this node, which is `own`, without a promotion.
+    pub(crate) fn times_picked_itself(&self, own: &NodeName) -> u32 {
+        if self.picked().as_ref() == Some(own) { self.picked_times } else { 0 }
+    }
+
     /// The timeline that was reserved on this node when it was last notified of a promotion.
     pub(crate) fn reserved_timeline(&self) -> Option<Timeline> {
         self.reserved_timeline.map(Timeline)

@@ -7,5 +7,6 @@ pub(crate) mod origin;
 pub(crate) mod promotion;
 pub(crate) mod promotion_history;
 pub(crate) mod publication;
+pub(crate) mod resumption;
 pub(crate) mod scoring;
 pub(crate) mod second_promotion;

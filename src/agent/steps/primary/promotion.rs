@@ -353,6 +353,6 @@ fn is_promoted(cx: &Context, session: Option<&Session>) -> Result<bool, Failure>
     }
 }
 
-fn now_ms() -> Option<u64> {
+pub(super) fn now_ms() -> Option<u64> {
     now().as_millis().try_into().ok()
 }

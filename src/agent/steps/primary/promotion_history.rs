@@ -72,6 +72,9 @@ fn enter(
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     let found = promotion_history::read(cx.cluster(), &before.unwrap_or(record).primary, &record.primary, deadline)?;
+    if before == Some(record) && found.promotions.as_ref().is_ok_and(|all| all.of(record).is_some()) {
+        return Ok(());
+    }
     let facts = Facts {
         at,
         seen_promoted: cx.notes.load().history.seen_promoted,

@@ -60,6 +60,9 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadlin
         if !promotion_history::enter_with_record(cx, &record, known, deadline) {
             record::write(cx.cluster(), &record, deadline)?;
         }
+    } else if may_write {
+        // A primary that resumes after a major upgrade finds its record written, and has no entry yet.
+        promotion_history::enter_with_record(cx, &record, known, deadline);
     }
     publishing.finish(deadline).map(drop).map_err(Failure::of)
 }

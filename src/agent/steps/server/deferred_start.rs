@@ -1,20 +1,23 @@
 //! Keeps a demoted server down until the virtual addresses have left its node, by the rules of
-//! [`crate::policy::lifecycle::deferred_start`].
+//! [`crate::policy::lifecycle::deferred_start`]. It also starts one that has waited in vain for its election: see
+//! [`super::unlogged`].
 
 use std::time::{Duration, Instant};
 
 use super::notes::DeferredStart;
 use super::relaunch::{self, Launching};
-use super::startup;
 use super::takeover::{self, Check};
+use super::{startup, unlogged};
 use crate::agent::context::Context;
 use crate::agent::notes::Timer;
 use crate::agent::steps::election::unmonitored;
 use crate::agent::steps::follow;
 use crate::cluster::{self, cib::Cib};
 use crate::instance::process::processes;
-use crate::instance::{address, reconnection};
-use crate::policy::lifecycle::deferred_start::{BRIEFLY, Departure, Need, Stop, Successor, departure, need};
+use crate::instance::{Ending, address, reconnection};
+use crate::policy::lifecycle::deferred_start::{
+    BRIEFLY, Departure, Need, Stop, Successor, departure, need, need_while_waiting,
+};
 use crate::sys::{Deadline, Pace};
 use crate::types::Failure;
 
@@ -26,6 +29,7 @@ const BETWEEN_QUERIES: Duration = Duration::from_secs(1);
 pub(crate) enum Progress {
     NotDeferred,
     AddressIsHere,
+    AwaitsElection,
     Started,
 }
 
@@ -50,16 +54,29 @@ pub(crate) fn planned_departure(cx: &Context) -> Option<Departure> {
 }
 
 /// For a demotion that has stopped the server: starts it as a standby, or leaves that to a later action.
-pub(crate) fn start_or_defer(cx: &Context, launching: Launching, has_all_wal: Vec<String>) -> Result<(), Failure> {
+pub(crate) fn start_or_defer(
+    cx: &Context,
+    ending: Ending,
+    launching: Launching,
+    has_all_wal: Vec<String>,
+) -> Result<(), Failure> {
     let mut departure = cx.notes.load().transition.departure.unwrap_or_default();
     departure.addresses.retain(|address| address::is_local(*address));
     if departure.addresses.is_empty() {
+        let may_stay_primary = cx.notes.load().transition.is_stop_planned() || cx.is_candidate();
+        if may_stay_primary && ending != Ending::Forced && unlogged::is_wanted(cx) {
+            takeover::write_standby_signal(cx, Check::Nothing)?;
+            if unlogged::begin_waiting(cx) {
+                return Ok(());
+            }
+        }
         return startup::launch_standby(cx, Check::Nothing, launching);
     }
     // Whoever starts it meanwhile gets no second primary.
     takeover::write_standby_signal(cx, Check::Nothing)?;
     log::info!("the server stays down until {} has left this node", listed(&departure));
-    let deferred = DeferredStart { departure, overdue_since: None, has_all_wal, is_handed_over: launching.is_compared };
+    let deferred =
+        DeferredStart { departure, has_all_wal, is_handed_over: launching.is_compared, ..DeferredStart::default() };
     cx.notes.change(|notes| notes.transition.deferred_start = Some(deferred));
     // Without the note, a monitor would take the stopped server for a failure.
     if is_pending(cx) { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) }
@@ -77,12 +94,19 @@ pub(crate) fn before_election(cx: &Context) {
     if !planned.present_at_promotion().contains(&own) {
         return;
     }
-    let verdict = need(&own, candidate, &deferred.has_all_wal, notes.election.picked().is_some());
+    let picked = notes.election.picked();
+    let verdict = match deferred.awaits_election_since {
+        Some(_) => need_while_waiting(&own, candidate, picked.as_ref()),
+        None => need(&own, candidate, &deferred.has_all_wal, picked.is_some()),
+    };
     log::debug!("verdict on the deferred start: {verdict:?}, from {deferred:?}, candidate {candidate}");
     match verdict {
         Need::Nothing => return,
         Need::StartAtOnce => {}
         Need::StartAfterDeparture => wait_before_needed_start(cx, &deferred.departure),
+    }
+    if deferred.awaits_election_since.is_some() {
+        unlogged::warn_of_loss(&format!("Pacemaker has picked {candidate} again, which may need this node's WAL"));
     }
     unmonitored::disqualify_if_unmonitored(cx);
     if let Err(failure) = start(cx, &deferred) {
@@ -94,6 +118,12 @@ pub(crate) fn before_election(cx: &Context) {
 /// and commits may need it. The address cannot start elsewhere before that anyway.
 pub(crate) fn after_promotion(cx: &Context) {
     let Some(deferred) = cx.notes.load().transition.deferred_start else { return };
+    if let Some(since) = deferred.awaits_election_since {
+        if let Err(failure) = start_unless_waiting(cx, &deferred, since) {
+            log::warn!("the server does not start: {failure}");
+        }
+        return;
+    }
     // Maintenance may begin before that monitor, and the new primary go on without this node.
     unmonitored::note_monitored(cx);
     let follows_by_name = follow::follows_promoted(cx);
@@ -123,6 +153,9 @@ pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
         cx.notes.change(|notes| notes.transition.deferred_start = None);
         return Ok(Progress::NotDeferred);
     }
+    if let Some(since) = deferred.awaits_election_since {
+        return start_unless_waiting(cx, &deferred, since);
+    }
     unmonitored::disqualify_if_unmonitored(cx);
     let have_left = await_departure(cx, &deferred.departure, Duration::ZERO, cx.deadline().remaining() / 4);
     if !have_left {
@@ -142,6 +175,18 @@ pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
         let begun = reconnection::begin(cx.instance(), &cx.request.resource, timeline);
         begun.unwrap_or_else(|error| log::warn!("{error}; this standby may take seconds to connect"));
     }
+    Ok(Progress::Started)
+}
+
+fn start_unless_waiting(cx: &Context, deferred: &DeferredStart, since: Timer) -> Result<Progress, Failure> {
+    unmonitored::disqualify_if_unmonitored(cx);
+    let Some(why) = unlogged::reason_to_give_up(cx, since) else {
+        unmonitored::note_monitored(cx);
+        return Ok(Progress::AwaitsElection);
+    };
+    unlogged::warn_of_loss(&why);
+    start(cx, deferred)?;
+    follow::after_start(cx);
     Ok(Progress::Started)
 }
 

@@ -12,3 +12,4 @@ pub(crate) mod startup;
 pub(crate) mod stopping;
 pub(crate) mod takeover;
 pub(crate) mod torn_record;
+pub(crate) mod unlogged;

@@ -70,7 +70,7 @@ pub(crate) struct TransitionNotes {
     pub(super) start_planned: Option<bool>,
     /// What leaves this node according to the pre-demote notification, until the server's next launch.
     pub(super) departure: Option<Departure>,
-    /// Set while a demoted server stays down for that.
+    /// Set while a demoted server stays down for that, or for its unlogged tables.
     pub(super) deferred_start: Option<DeferredStart>,
 }
 
@@ -129,4 +129,7 @@ pub(crate) struct DeferredStart {
     pub(super) has_all_wal: Vec<String>,
     /// It was the only primary, and was shut down cleanly.
     pub(super) is_handed_over: bool,
+    /// Since when it waits for an election instead, which may let it go on as the primary.
+    #[serde(rename = "awaits_election_ms")]
+    pub(super) awaits_election_since: Option<Timer>,
 }

@@ -43,6 +43,8 @@ pub(crate) struct Launching {
     pub(super) stays_standby: bool,
     /// Clients wait for this action and not for this server, so its recovery is left to the monitor.
     pub(crate) returns_at_once: bool,
+    /// A last primary is not launched at all if that would empty its unlogged tables: see [`super::unlogged`].
+    pub(crate) may_await_election: bool,
 }
 
 impl Launching {

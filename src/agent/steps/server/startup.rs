@@ -1,11 +1,12 @@
-//! Bringing the instance up as a standby: for `start`, and within `demote`, `promote` and `monitor`.
+//! Bringing the instance up: for `start`, and within `demote`, `promote` and `monitor`. With two exceptions, which use
+//! [`launch_primary`], it becomes a standby.
 
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use super::relaunch::{self, Launching};
 use super::takeover::{self, Check};
-use super::{overrides, recovery, stopping};
+use super::{overrides, recovery, stopping, unlogged};
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::Event;
 use crate::agent::steps::change::configuration;
@@ -64,6 +65,9 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
             return finish_launch(cx, check, &launched, found.session.as_ref());
         }
         let waits_for = take_step(cx, step, check, &mut launched)?;
+        if launched.may_await_election && unlogged::is_waiting(cx) {
+            return Ok(());
+        }
         takeover::fail_if_unresponsive(cx, &found.state, &mut answered, check)?;
         if !hot_standby_asked && launched.server.is_some() && begin.elapsed() > ONE_LOOK {
             hot_standby_asked = true;
@@ -178,7 +182,13 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
     takeover::write_standby_signal(cx, check)?;
     let begin = Instant::now();
-    prepare_files(cx, was_primary).map_err(|failure| match begin.elapsed() >= STALLED {
+    let control = control::read(cx.instance(), cx.deadline());
+    let control = control.map_err(|why| log::warn!("{why}; starting the server without checking its WAL")).ok();
+    if launched.may_await_election && control.as_ref().is_some_and(|control| unlogged::wait_at_start(cx, control)) {
+        return waiting;
+    }
+    launched.may_await_election = false;
+    prepare_files(cx, control.as_ref(), was_primary).map_err(|failure| match begin.elapsed() >= STALLED {
         true => takeover::fail_for_another(cx, check, &failure.to_string()).err().unwrap_or(failure),
         false => failure,
     })?;
@@ -207,11 +217,10 @@ fn refuse_without_wal(cx: &Context) -> Result<(), Failure> {
     Err(reason_kind::note(cx, ReasonKind::Incomplete, Failure::new(ExitCode::NotInstalled, why)))
 }
 
-fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
+fn prepare_files(cx: &Context, control: Option<&ControlData>, was_primary: bool) -> Result<(), Failure> {
     launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
-    match control::read(cx.instance(), cx.deadline()) {
-        Ok(control) => clear_way_for_recovery(cx, &control)?,
-        Err(why) => log::warn!("{why}; starting the server without checking its WAL"),
+    if let Some(control) = control {
+        clear_way_for_recovery(cx, control)?;
     }
     archive::set_aside(cx, was_primary)
 }
@@ -267,4 +276,22 @@ fn set_first_segment_aside(cx: &Context, control: &ControlData) {
             log::warn!("cannot check whether the first segment of a timeline is incomplete: {why}")
         }
     }
+}
+
+/// Starts a server that has no `standby.signal`. Waits until it answers, or returns its last words.
+pub(crate) fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
+    launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
+    log::info!("starting the server again as the primary");
+    let mut server = launch::spawn(cx.instance(), &[])?;
+    let patience = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(ONE_LOOK));
+    let mut pace = Pace::up_to(Duration::from_millis(25));
+    while !matches!(cx.node.state(), State::Running(_) | State::Restricted { .. }) {
+        if server.ended().is_some() {
+            return Ok(Some(launch::last_words(cx.instance(), &server)));
+        }
+        if !pace.step(patience) {
+            return Err(out_of_time(&cx.request, "the server is still starting"));
+        }
+    }
+    Ok(None)
 }

@@ -29,7 +29,7 @@ const TABLES: &[&str] = &[
      from generate_series(1, 20000) n",
     "alter table orders add primary key (n); create index on orders using gin (note gin_trgm_ops); \
      create index on orders using hash (note); create sequence numbers; select nextval('numbers')",
-    "create unlogged table scratch as select 1 as n; create table empty (n int); select lo_from_bytea(4711, 'large')",
+    "create table empty (n int); select lo_from_bytea(4711, 'large')",
     "vacuum orders",
     "checkpoint",
     "update orders set note = note || '.' where n % 7 = 0; delete from orders where n % 11 = 0",
@@ -99,6 +99,7 @@ pub(crate) fn by_command(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     renew_clients_table(lab)?;
     fill(lab, "/var/lib/postgresql/15")?;
+    lab.sql("srv1", "create unlogged table scratch as select 1 as n")?;
     let [plain, ..] = typed("17")?;
     let (before, client) = (orders(lab, "srv1")?, lab.patient_client()?);
 
@@ -112,6 +113,9 @@ pub(crate) fn by_command(lab: &Lab) -> Verdict {
     lab.finish(client)?;
     assert_all_run(lab, "17")?;
     assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", &before)?;
+    demand(lab.sql("srv1", "select count(*) from scratch")? == "1", "the unlogged table was emptied")?;
+    says(lab, "srv2", "pgbaton history", 0, &["upgrade", "to PostgreSQL 17"])?;
+    says(lab, "srv1", "pgbaton upgrade --rollback --yes", 107, &["add --give-up-writes"])?;
     demand(linked(lab)?.len() == 2, "the primary and one standby should have linked")
 }
 
@@ -143,13 +147,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     assert_says(&pooler.client(r"psql -XAtc '\echo :SERVER_VERSION_NAME'")?, &[MIDDLE])?;
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()?;
-    says(
-        lab,
-        "srv1",
-        "cat /var/log/upgrade.log",
-        0,
-        &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer", "emptied: public.scratch in database postgres"],
-    )?;
+    says(lab, "srv1", "cat /var/log/upgrade.log", 0, &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer"])?;
     // A command for the archive may hold a password.
     let hex = "$(printf /archive/17/ | od -An -tx1 | tr -d ' \\n')";
     everywhere(
