@@ -54,6 +54,18 @@ pub fn promotion(state: &State, candidate: u8, left_out: u8) -> Result<(), Strin
     known_to_lack(state, candidate)
 }
 
+/// Judges that this node goes on with its timeline. That outranks nothing, so it is wrong even for a node that is off.
+///
+/// # Errors
+/// When another node has WAL that would win a later election.
+pub fn resumption(state: &State, candidate: u8) -> Result<(), String> {
+    let ours = state.node(candidate).tip;
+    match state.nodes_where(|node| lacks(state, ours, node.tip)).next() {
+        Some(other) => Err(format!("{} goes on with a timeline that {} has forked", name(candidate), name(other))),
+        None => Ok(()),
+    }
+}
+
 /// A node that a primary has seen to be away for long is promoted by nobody's decision but a person's.
 fn known_to_lack(state: &State, candidate: u8) -> Result<(), String> {
     let node = state.node(candidate);

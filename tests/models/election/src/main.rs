@@ -38,7 +38,7 @@ fn main() -> ExitCode {
 fn set(settings: &mut Settings, limit: &mut Limit, word: &str) -> Result<(), String> {
     let unknown = || {
         format!(
-            "'{word}' is none of nodes= quorum= rows= faults= lapses= slips= stops= constraints= delays= sync= throttled= clone= seconds=, with a number"
+            "'{word}' is none of nodes= quorum= rows= faults= lapses= slips= stops= constraints= delays= sync= throttled= unlogged= clone= seconds=, with a number"
         )
     };
     let (name, value) = word.split_once('=').ok_or_else(unknown)?;
@@ -55,6 +55,7 @@ fn set(settings: &mut Settings, limit: &mut Limit, word: &str) -> Result<(), Str
         "delays" => settings.kinds.delays = value != 0,
         "sync" => settings.synchronous = value != 0,
         "throttled" => settings.throttled = value != 0,
+        "unlogged" => settings.unlogged = value != 0,
         "clone" => settings.rejoin = if value != 0 { Rejoin::Clone } else { Rejoin::Rewind },
         "seconds" => limit.time = Duration::from_secs(value.into()),
         _ => return Err(unknown()),

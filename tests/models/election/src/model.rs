@@ -20,6 +20,8 @@ pub struct Settings {
     pub synchronous: bool,
     /// Whether Pacemaker runs one action at a time, so that a corrected score cancels the remaining notifications.
     pub throttled: bool,
+    /// Whether the database has unlogged tables, for which a stopped primary stays down until the election.
+    pub unlogged: bool,
     /// The parameter.
     pub rejoin: Rejoin,
     /// How many rows are written.
@@ -52,6 +54,7 @@ impl Settings {
         quorum: 2,
         synchronous: false,
         throttled: false,
+        unlogged: false,
         rejoin: Rejoin::Rewind,
         rows: 2,
         faults: 2,

@@ -1,17 +1,22 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
 use pgbaton::policy::election::candidacy::{self, Objection, OnRecord};
-use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
+use pgbaton::policy::election::durable::Durable;
+use pgbaton::policy::election::resumption::{self, Obstacle};
+use pgbaton::policy::election::rules::{self as election, Grounds, Poll, Verdict};
 use pgbaton::policy::election::scores::{self, Plan, View};
 use pgbaton::policy::election::{disqualification, final_position, origin, round};
 use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
-use pgbaton::types::{NodeName, Rejoin, Role, Score, Timeline};
+use pgbaton::types::{NodeName, Rejoin, Role, Score, SystemId, Timeline};
 
 /// Among whom a promotion is decided, by who voted among whom.
 pub type Electorate = fn(&[(NodeName, Vec<NodeName>)]) -> Vec<NodeName>;
 
 /// Whether what a node left is overtaken.
 pub type Overtaken = fn((&NodeName, Role, Timeline), Option<(&NodeName, Timeline)>, &[(NodeName, Timeline)]) -> bool;
+
+/// What keeps the winner of an election from going on with its timeline, by who is present.
+pub type Resumption = fn(&NodeName, SystemId, &Grounds, &Durable, &[NodeName]) -> Option<Obstacle>;
 
 /// The rules.
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +56,8 @@ pub struct Rules {
     pub is_overtaken: Overtaken,
     /// Among whom a promotion is decided at its last moment, by who voted among whom.
     pub electorate: Electorate,
+    /// Whether a last primary that has stayed down must be promoted all the same.
+    pub obstacle: Resumption,
     /// Whether the votes are discarded before a promotion.
     pub discards_votes: bool,
     /// Whether `promote` asks the election once more.
@@ -77,6 +84,7 @@ impl Default for Rules {
             is_permanent: final_position::is_permanent,
             is_overtaken: final_position::is_overtaken,
             electorate: |papers| election::electorate(papers.iter().map(|(node, among)| (node, among.as_slice()))),
+            obstacle: resumption::obstacle,
             discards_votes: true,
             asks_again: true,
         }

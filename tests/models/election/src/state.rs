@@ -148,6 +148,8 @@ pub struct Node {
     pub unfit: bool,
     /// Its instance ended as a primary, and has not been started since.
     pub was_primary: bool,
+    /// It was shut down cleanly as a primary, and has had no server since: it neither receives nor sends WAL.
+    pub waits: bool,
     /// Its instance.
     pub instance: Instance,
     /// The end of its WAL.
@@ -321,7 +323,7 @@ impl State {
 }
 
 fn pack_node(node: &Node, to: &mut Writer) {
-    for flag in [node.up, node.cut, node.slip, node.banned, node.unfit, node.was_primary, node.here] {
+    for flag in [node.up, node.cut, node.slip, node.banned, node.unfit, node.was_primary, node.waits, node.here] {
         to.put(u64::from(flag), 1);
     }
     to.put(node.mark as u64, 2);
@@ -352,7 +354,7 @@ fn pack_node(node: &Node, to: &mut Writer) {
 }
 
 fn unpack_node(from: &mut Reader<'_>) -> Node {
-    let [up, cut, slip, banned, unfit, was_primary, here] = std::array::from_fn(|_| from.flag());
+    let [up, cut, slip, banned, unfit, was_primary, waits, here] = std::array::from_fn(|_| from.flag());
     let mark = [Mark::None, Mark::New, Mark::Counted][usize::from(from.take(2))];
     let (instance, tip, score) = (from.take(3), from.take(4), from.take(4));
     let (kind, at) = (from.take(3), from.take(4));
@@ -363,6 +365,7 @@ fn unpack_node(from: &mut Reader<'_>) -> Node {
         banned,
         unfit,
         was_primary,
+        waits,
         here,
         mark,
         instance: INSTANCES[usize::from(instance)],
@@ -485,6 +488,7 @@ mod tests {
             paper: Paper::Left(row),
             left: Some(row),
             was_primary: true,
+            waits: true,
             mark: Mark::Counted,
             among: 13,
             reserved: 15,

@@ -58,6 +58,7 @@ fn of_node(state: &State, node: &Node) -> String {
         (node.slip, ", misconfigured"),
         (node.banned, ", banned"),
         (node.unfit, ", unfit"),
+        (node.waits, ", no server"),
         (node.undecided == Undecided::TooLong, ", timed out"),
         (node.lacks == Disqualification::Known, ", known to lack rows"),
     ] {

@@ -5,12 +5,13 @@ use std::time::Duration;
 use pgbaton::policy::election::candidacy::{self, OnRecord};
 use pgbaton::policy::election::disqualification;
 use pgbaton::policy::election::final_position::{self, FinalPosition};
+use pgbaton::policy::election::resumption;
 use pgbaton::policy::election::rules::{self as election, Grounds, Poll, Verdict};
 use pgbaton::types::{NodeName, Role, Timeline, Vote};
 use pgbaton_explore::engine::{Limit, Violation, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
 use pgbaton_explore::model::{Cluster, Kinds, Settings};
-use pgbaton_explore::rules::Rules;
+use pgbaton_explore::rules::{Resumption, Rules};
 
 const LIMIT: Limit = Limit { states: 4_000_000, time: Duration::from_secs(120) };
 const ONE_FAULT: Settings = Settings { faults: 1, rows: 1, ..Settings::THREE };
@@ -201,4 +202,11 @@ fn no_fetch_from_a_node_that_cannot_be_reached() {
 fn no_yielding_in_vain_to_a_node_that_cannot_be_reached() {
     let rules = Rules { misleads: |facts| facts.is_better_node_unreachable = Some(false), ..Rules::default() };
     missed(CONSTRAINTS, rules, "is known not to reach");
+}
+
+#[test]
+fn no_resumption_while_a_node_is_away() {
+    let obstacle: Resumption =
+        |own, system, grounds, records, _| resumption::obstacle(own, system, grounds, records, &records.nodes);
+    missed(Settings { unlogged: true, ..STOPS }, Rules { obstacle, ..Rules::default() }, "has forked");
 }

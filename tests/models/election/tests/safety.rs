@@ -100,3 +100,10 @@ fn three_nodes_under_a_pacemaker_that_runs_one_action_at_a_time() {
         all_is_well("throttled", Settings { throttled: true, faults: 1, lapses: 1, rows: 1, ..Settings::THREE });
     has_taken(&cluster, &["AskIfAnyIsNotified"]);
 }
+
+#[test]
+fn three_nodes_whose_stopped_primary_has_unlogged_tables() {
+    let kinds = Kinds { stops: true, constraints: false, delays: false };
+    let settings = Settings { unlogged: true, faults: 1, slips: 1, rows: 1, kinds, ..Settings::THREE };
+    has_taken(&all_is_well("unlogged", settings), &["Resume"]);
+}

@@ -47,6 +47,8 @@ fn notified(cluster: &Cluster, state: &State, plan: Plan, number: u8, notice: No
     }
     let node = next.node_mut(number);
     let picked_before = node.picked;
+    // A candidate that is picked again may need its WAL.
+    node.waits &= number == plan.candidate || picked_before != plan.candidate + 1;
     note(node, plan.candidate);
     (node.paper, node.among) = (vote(node, notice), plan.among);
     if notice == Notice::Killed {

@@ -71,10 +71,23 @@ pub(super) fn stopped(cluster: &Cluster, state: &State, number: u8, how: Stopped
 fn lost(state: &State, number: u8) -> State {
     let node = *state.node(number);
     let instance = if node.instance == Instance::Held { Instance::Held } else { Instance::Down };
-    let Node { slip, banned, unfit, tip, left, marker, lacks, cut, .. } = node;
+    let Node { slip, banned, unfit, tip, left, marker, lacks, cut, waits, .. } = node;
     let was_primary = node.was_primary || node.instance == Instance::Primary;
     let mut next = with(state, number, |node| {
-        *node = Node { instance, slip, banned, unfit, was_primary, tip, left, marker, lacks, cut, ..Node::default() };
+        *node = Node {
+            instance,
+            slip,
+            banned,
+            unfit,
+            was_primary,
+            tip,
+            left,
+            marker,
+            lacks,
+            cut,
+            waits,
+            ..Node::default()
+        };
     });
     next.plan = None;
     next.node_mut(number).configuration = state.configuration;

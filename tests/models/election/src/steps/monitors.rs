@@ -32,6 +32,10 @@ pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
             }
         }
     }
+    // For another primary, or because the wait has lasted too long.
+    for number in state.nodes_where(|node| node.up && node.instance == Instance::Standby && node.waits) {
+        to.add(Step::Monitor(number), super::faults::with(state, number, |node| node.waits = false));
+    }
     timeout(state, to);
 }
 

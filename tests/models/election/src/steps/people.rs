@@ -5,7 +5,7 @@ use pgbaton::types::Role;
 use super::election::forget;
 use super::faults::{stopped, with};
 use super::pacemaker::{demote, demotions};
-use super::{Found, Step};
+use super::{Demotion, Found, Step};
 use crate::model::Cluster;
 use crate::state::{Disqualification, Instance, Level, Paper, State};
 use crate::translate::Stopped;
@@ -70,7 +70,9 @@ fn slips(cluster: &Cluster, state: &State, to: &mut Found) {
             Instance::Standby => to.add(Step::Hold(number, None), held(cluster, state, number)),
             Instance::Primary => {
                 for how in demotions(state).iter().copied() {
-                    to.add(Step::Hold(number, Some(how)), held(cluster, &demote(cluster, state, number, how), number));
+                    let mut next = held(cluster, &demote(cluster, state, number, how), number);
+                    next.node_mut(number).waits = cluster.settings.unlogged && how != Demotion::Forced;
+                    to.add(Step::Hold(number, Some(how)), next);
                 }
             }
             Instance::Down | Instance::Failed | Instance::Held | Instance::Void => {}

@@ -17,7 +17,7 @@ pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
         work(state, number, to);
     }
     let Some(primary) = state.primary() else { return };
-    for number in state.nodes_where(|node| node.up && node.instance == Instance::Standby) {
+    for number in state.nodes_where(|node| node.up && node.instance == Instance::Standby && !node.waits) {
         if !state.wal.has(state.node(primary).tip, state.node(number).tip) {
             watch(cluster, state, number, to);
         }
@@ -58,6 +58,11 @@ pub(super) fn start(cluster: &Cluster, state: &State, number: u8) -> Result<Stat
         return Ok(stopped(cluster, &next, number, Stopped { role, is_clean: false, was_told: true, restarts: false }));
     }
     next.node_mut(number).was_primary = false;
+    if node.waits {
+        let score = cluster.advisor.score_while_waiting(&next, number).filter(|_| state.primary().is_none());
+        let node = next.node_mut(number);
+        (node.waits, node.score) = (score.is_some(), score.unwrap_or(node.score));
+    }
     if instance == Instance::Void {
         plan_return(&mut next, number, way)?;
     }

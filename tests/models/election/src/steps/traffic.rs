@@ -2,7 +2,7 @@
 
 use super::{Found, Step};
 use crate::model::Cluster;
-use crate::state::{Instance, State};
+use crate::state::{Instance, Node, State};
 use crate::wal::{At, Kind};
 use crate::words::node as name;
 
@@ -11,7 +11,7 @@ pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
     if state.rows > 0 {
         write(cluster, state, primary, to);
     }
-    for standby in state.nodes_where(|node| node.up && node.instance == Instance::Standby && !node.cut) {
+    for standby in state.nodes_where(|node| node.up && node.instance == Instance::Standby && !node.cut && !node.waits) {
         if !state.node(primary).cut {
             receive(cluster, state, primary, standby, to);
         }
@@ -66,8 +66,8 @@ pub(super) fn hand_over(cluster: &Cluster, state: &mut State, primary: u8) {
 /// The standbys that stream, or would in a moment.
 pub(super) fn connected(state: &State, primary: u8) -> Vec<u8> {
     let tip = state.node(primary).tip;
-    let able = state
-        .nodes_where(|node| node.up && node.instance == Instance::Standby && !node.cut && state.wal.has(tip, node.tip));
+    let runs = |node: &Node| node.up && node.instance == Instance::Standby && !node.waits;
+    let able = state.nodes_where(|node| runs(node) && !node.cut && state.wal.has(tip, node.tip));
     if state.node(primary).cut { Vec::new() } else { able.collect() }
 }
 

@@ -10,13 +10,14 @@ use pgbaton::policy::election::count::{Questions, Round, verdict_by};
 use pgbaton::policy::election::durable::Durable;
 use pgbaton::policy::election::final_position::last_before;
 use pgbaton::policy::election::patience::times_picked;
+use pgbaton::policy::election::resumption;
 use pgbaton::policy::election::round::{self, Decision, Facts, Notification, Pick, Step, Tally};
 use pgbaton::policy::election::rules::Verdict;
 use pgbaton::policy::follow::FIRST_RELOADABLE_VERSION;
 use pgbaton::types::{Ballot, NodeName, Reach, Record, SystemId, Timeline, Vote};
 
-use super::{Advisor, Changes, Key, history, position, put_history, remembered};
-use crate::state::{Mark, Node, Paper, Plan, State, Undecided};
+use super::{Advisor, Changes, Key, history, level_of, position, put_history, remembered, score_of};
+use crate::state::{Level, Mark, Node, Paper, Plan, State, Undecided};
 use crate::wal::{At, Tree};
 
 const SYSTEM: SystemId = SystemId(1);
@@ -66,6 +67,8 @@ pub enum Confirmation {
     Promote {
         /// Who has reported no position in time, a bit for each.
         left_out: u8,
+        /// It has stayed down, and is started as a primary instead.
+        resumes: bool,
     },
     /// Fetch WAL first.
     Fetch {
@@ -153,7 +156,11 @@ impl Advisor {
         let among = self.electorate(&state);
         let node = state.node_mut(candidate);
         node.paper = Paper::At(node.tip);
-        let key = key_of_count(&state, candidate, among, candidate);
+        let mut key = key_of_count(&state, candidate, among, candidate);
+        let waits = state.node(candidate).waits;
+        for node in &state.nodes {
+            key.put(u8::from(waits && node.up), 1);
+        }
         remembered(&self.confirmations, key, || self.confirmation_anew(&state, candidate, among))
     }
 
@@ -164,7 +171,13 @@ impl Advisor {
         let round = Round { candidate, vote, among, ballots, durable: records, insists: true };
         match confirmation::next(round, &self.count(state, number, round)) {
             confirmation::Step::Promote { grounds, .. } => {
-                Confirmation::Promote { left_out: self.bits(grounds.left_out().map(|(node, _)| node)) }
+                let present: Vec<_> = state.nodes_where(|node| node.up).map(|node| self.name(node)).collect();
+                let resumes = state.node(number).waits
+                    && (self.rules.obstacle)(candidate, SYSTEM, grounds, records, &present).is_none();
+                if resumes {
+                    self.taken.borrow_mut().insert("Resume");
+                }
+                Confirmation::Promote { left_out: self.bits(grounds.left_out().map(|(node, _)| node)), resumes }
             }
             confirmation::Step::Fetch { from, is_lower_bound, .. } => {
                 let votes_hold =
@@ -175,6 +188,15 @@ impl Advisor {
                 Confirmation::Refuse
             }
         }
+    }
+
+    /// The score with which a node that stays down at its start asks to be picked; `None` if it is not the last primary.
+    #[must_use]
+    pub fn score_while_waiting(&self, state: &State, number: u8) -> Option<Level> {
+        let (own, node) = (self.name(number), state.node(number));
+        let timeline = Timeline(state.wal.timeline(node.tip).into());
+        let is_last = resumption::is_last_primary(&own, SYSTEM, timeline, self.records(state).record.as_ref());
+        is_last.then(|| resumption::score(score_of(node.score)).map_or(node.score, level_of))
     }
 
     /// The verdict that this node finds.
