@@ -14,7 +14,8 @@ use crate::types::{NodeName, joined};
 
 /// The file numbers of the unlogged data, by database. Each unlogged relation has an `_init` fork. A table's is empty, and
 /// its main fork grows with the first row. A sequence's has one page that ends with `SEQ_MAGIC` (sequence.c). Its value
-/// may be only in shared buffers, so it always counts. The other forks are indexes'.
+/// may be only in shared buffers, so it always counts. The other forks are indexes'. After `CREATE DATABASE`, both are
+/// zeros until the next checkpoint, and count too.
 pub(super) const FILES: &str = "with directories as (select datname, 'base/' || oid as directory from pg_database \
      union all select datname, format('pg_tblspc/%s/PG_%s_%s/%s', space.oid, \
      current_setting('server_version_num')::int / 10000, catalog_version_no, db.oid) \
@@ -23,11 +24,11 @@ pub(super) const FILES: &str = "with directories as (select datname, 'base/' || 
      from directories, pg_ls_dir(directory, true, false) as name where name ~ '^[0-9]+_init$'), \
      found as (select datname, json_agg(file::bigint) as files from forks, pg_stat_file(main || '_init', true) as init \
      where case when init.size = 0 then (pg_stat_file(main, true)).size > 0 else init.size = \
-     current_setting('block_size')::int and encode(pg_read_binary_file(main || '_init', init.size - 8, 4, true), 'hex') \
-     in ('17170000', '00001717') end group by 1) \
+     current_setting('block_size')::int and encode(pg_read_binary_file(main || '_init', 0, init.size, true), 'hex') \
+     ~ '^0*$|(17170000|00001717)0{8}$' end group by 1) \
      select coalesce(json_object_agg(datname, files), '{}') as unlogged_files from found";
 
-const RELATIONS: &str = "select oid::regclass::text as relation from pg_class where relpersistence = 'u'";
+const RELATIONS: &str = "oid::regclass::text as relation from pg_class where relpersistence = 'u'";
 
 /// A standby cannot tell whether a table is empty.
 const MAY_HAVE_DATA: &str = "case when relkind = 'r' and not pg_is_in_recovery() then pg_relation_size(oid) > 0 \
@@ -46,10 +47,21 @@ pub(super) fn gather(
     };
     let mut found = Vec::new();
     for (database, files) in files {
-        // The names only make a better message.
-        let condition = format!("relkind in ('r', 'S') and relfilenode in ({})", joined(&files, ","));
-        let names = (found.len() < NAMED_DATABASES).then(|| relations(overview, &database, &condition, deadline));
-        found.push(Unlogged { database, relations: names.and_then(Result::ok).unwrap_or_default() });
+        let mut names = Vec::new();
+        if found.len() < NAMED_DATABASES {
+            let numbers = joined(&files, ",");
+            let query = format!("select relkind, {RELATIONS} and relfilenode in ({numbers})");
+            // Without this answer, or with that of a standby that lags, only the names are missing.
+            let answer = databases::ask(overview, &database, &query, deadline).unwrap_or_default();
+            let kinds = answer.all("relkind");
+            if kinds.len() == files.len() && kinds.iter().all(|kind| *kind == "i") {
+                continue;
+            }
+            let rows = kinds.into_iter().zip(answer.all("relation"));
+            names.extend(rows.filter(|(kind, _)| matches!(*kind, "r" | "S")).map(|(_, name)| name.to_owned()));
+            names.sort();
+        }
+        found.push(Unlogged { database, relations: names });
     }
     Ok(found)
 }
@@ -60,7 +72,7 @@ type Files = std::collections::BTreeMap<String, Vec<u32>>;
 fn by_catalogs(overview: &Overview, deadline: Deadline) -> Known<Vec<Unlogged>> {
     let (mut found, mut unread) = (Vec::new(), None);
     for database in databases::all(overview, deadline)? {
-        match relations(overview, &database, MAY_HAVE_DATA, deadline) {
+        match relations(overview, &database, deadline) {
             Ok(relations) if relations.is_empty() => {}
             Ok(relations) => found.push(Unlogged { database, relations }),
             Err(why) => unread = unread.or(Some(why)),
@@ -72,8 +84,8 @@ fn by_catalogs(overview: &Overview, deadline: Deadline) -> Known<Vec<Unlogged>> 
     }
 }
 
-fn relations(overview: &Overview, database: &str, condition: &str, deadline: Deadline) -> Known<Vec<String>> {
-    let answer = databases::ask(overview, database, &format!("{RELATIONS} and {condition}"), deadline)?;
+fn relations(overview: &Overview, database: &str, deadline: Deadline) -> Known<Vec<String>> {
+    let answer = databases::ask(overview, database, &format!("select {RELATIONS} and {MAY_HAVE_DATA}"), deadline)?;
     let mut names: Vec<_> = answer.all("relation").into_iter().filter(|it| !it.is_empty()).map(str::to_owned).collect();
     names.sort();
     Ok(names)

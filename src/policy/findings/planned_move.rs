@@ -86,7 +86,7 @@ pub(super) fn logical_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ),
             _ if !uncopied.is_empty() => format!(
                 "only {primary} has the logical slots {}, whose consumers would have to start over; from PostgreSQL 17 \
-                 on give them the option failover, or else let the consumers finish, and drop the slots",
+                 on give them the option failover, as by ALTER SUBSCRIPTION, or else let the consumers finish, and drop the slots",
                 uncopied.join(", ")
             ),
             (Some(slot), Some(_)) => format!(

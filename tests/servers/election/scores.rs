@@ -46,6 +46,7 @@ fn a_standby_with_another_collation_version_is_ranked_last() {
         return report_skipped("a database's locale cannot be ICU's");
     }
     let (cluster, primary, _standbys) = replicating();
+    primary.sql("create database template0");
     primary.sql("create database german template template0 locale_provider icu icu_locale 'de'");
     let version = primary.sql("select datcollversion from pg_database where datname = 'german'");
     let name = format!("pgbaton_warnings-{}", cluster.resource);

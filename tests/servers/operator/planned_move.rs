@@ -28,6 +28,10 @@ fn unlogged_data_is_found_wherever_it_is_and_an_empty_table_is_none() {
     start(&node, "");
     node.sql("create unlogged table cache (n int primary key, words text); create index on cache using hash (n)");
     assert_passes(&node, &[]);
+    // The copies of its indexes are not on disk yet.
+    node.sql("create database copy template postgres");
+    assert_passes(&node, &[]);
+    node.sql("drop database copy");
     node.sql("insert into cache values (1)");
     assert_names(&node, ": public.cache in database postgres;");
     assert_passes(&node, &["--ignore", "unlogged"]);
