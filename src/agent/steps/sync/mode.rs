@@ -34,8 +34,12 @@ pub(crate) fn of(cx: &Context) -> Result<SyncMode, Failure> {
 
 /// For a monitor: looks at the server, if the parameter leaves the choice to that.
 pub(super) fn decide(cx: &Context, session: &Session) {
-    if cx.request.parameters.sync() == Ok(None) {
-        let found = survey::sync::default_for(&cx.node, session, cx.deadline().at_most(ONE_LOOK));
+    if cx.request.parameters.sync() != Ok(None) {
+        return;
+    }
+    let found = survey::sync::default_for(&cx.node, session, cx.deadline().at_most(ONE_LOOK));
+    // A slow server that is managed already may have commits to release.
+    if found.is_ok() || verdict(cx) != Ok(Verdict::Manage) {
         *kept(cx) = Some(found.map_err(|unknown| Failure::generic(unknown.to_string())));
     }
 }
