@@ -414,7 +414,8 @@ fn retraction(recorded: &Recorded, run: &Run, plan: &Plan) -> String {
         ),
         Recorded::Claim(_, claim) => format!(
             "synchronous_standby_names ('{names}') or the record of synchronous commits ({claim}) was changed by \
-             somebody; setting both again, and commits since then may be on {own} alone"
+             somebody; setting both again, and commits since then may be on {own} alone; to keep a value of your \
+             own, set sync=off first"
         ),
         Recorded::Unreadable(text) => {
             format!("the record of synchronous commits cannot be read ('{text}'); replaced it")
