@@ -194,7 +194,7 @@ fn put_into_effect(
             if read != Some(names.to_string()) {
                 return keep_setting(cx, names, deadline).map(|()| true);
             }
-            if !is_started_with {
+            if !is_started_with && processes::is_running(instance) {
                 log::warn!("{error}; restarting the server with synchronous_standby_names = '{names}'");
             }
             Ok(is_started_with)
