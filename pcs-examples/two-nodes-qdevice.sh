@@ -50,6 +50,10 @@ fi
 # Pacemaker logs every change of the CIB, so the password goes there only encrypted, by Corosync's key. See pgbaton-fencing(7).
 script=
 if [[ $FENCE_OPTIONS == *username=* && $FENCE_OPTIONS != *passw* && $FENCE_OPTIONS != *identity_file=* ]]; then
+    if ! grep -Eq '^\s*(crypto_hash: *(md5|sha)|secauth: *on)' /etc/corosync/corosync.conf; then
+        echo "Corosync uses no key, so the nodes may not have the same: put a password_script into FENCE_OPTIONS" >&2
+        exit 1
+    fi
     [ -n "${PGBATON_FENCE_PASSWORD:-}" ] || read -rsp 'Password of the fence devices: ' PGBATON_FENCE_PASSWORD
     key='sha256sum /etc/corosync/authkey'
     cipher='openssl enc -aes-256-cbc -pbkdf2 -a -A -pass stdin'
