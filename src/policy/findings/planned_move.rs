@@ -86,12 +86,13 @@ pub(super) fn logical_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ),
             _ if !uncopied.is_empty() => format!(
                 "only {primary} has the logical slots {}, whose consumers would have to start over; from PostgreSQL 17 \
-                 on give them the option failover, as by ALTER SUBSCRIPTION, or else let the consumers finish, and drop the slots",
+                 on give them the option failover, as by ALTER SUBSCRIPTION, or else let the consumers finish, and \
+                 drop the slots",
                 uncopied.join(", ")
             ),
             (Some(slot), Some(_)) => format!(
-                "{node} has no usable copy of the failover slot {slot} yet; that takes up to a minute, while its \
-                 consumer is running"
+                "{node} has no usable copy of the failover slot {slot} yet; with failover_slots=on and its consumer \
+                 running, that takes about a minute; after that, doctor names what is missing"
             ),
             (Some(slot), None) => {
                 format!("{node} does not tell this node whether it has the failover slot {slot}; run the command there")
@@ -138,7 +139,12 @@ pub(super) fn unknown(facts: &Facts, sheet: &mut Sheet) -> Checked {
         ("indexes that another node sorts differently", collations.as_ref().err()),
     ];
     let Some((what, why)) = gaps.into_iter().find_map(|(what, why)| Some((what, why?))) else { return Ok(()) };
-    let cure = if facts.is_here(primary) { "try again".to_owned() } else { format!("run the command on {primary}") };
+    // A drill cannot be typed on the node that it fences.
+    let cure = if facts.is_here(primary) {
+        "mend that, and try again".to_owned()
+    } else {
+        format!("run the command on {primary}, or before a drill run the switchover there")
+    };
     sheet.normal(format!("it is not known whether {primary} has {what}: {why}; {cure}")).about_all_nodes();
     Ok(())
 }
