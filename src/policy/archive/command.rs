@@ -4,24 +4,27 @@
 /// below the data directory, `%f` its name, `%%` a percent sign.
 #[must_use]
 pub fn archive_command_for(command: &str, path: &str, name: &str) -> String {
+    expanded(command, &[('p', path), ('f', name)])
+}
+
+/// `restore_command` for one file. A command may remove all that is older than `%r`, so that is the name before all WAL,
+/// which a server without a restartpoint gives too (`RestoreArchivedFile` in xlogarchive.c).
+pub(crate) fn restore_command_for(command: &str, path: &str, name: &str) -> String {
+    expanded(command, &[('p', path), ('f', name), ('r', "000000000000000000000000")])
+}
+
+fn expanded(command: &str, values: &[(char, &str)]) -> String {
     let (mut text, mut rest) = (String::new(), command);
     while let Some((before, after)) = rest.split_once('%') {
         text.push_str(before);
-        let (value, length) = match after.chars().next() {
-            Some('p') => (path, 1),
-            Some('f') => (name, 1),
-            Some('%') => ("%", 1),
-            _ => ("%", 0),
+        let (value, length) = match values.iter().find(|(letter, _)| after.starts_with(*letter)) {
+            Some((_, value)) => (*value, 1),
+            None => ("%", usize::from(after.starts_with('%'))),
         };
         text.push_str(value);
         rest = &after[length..];
     }
     text + rest
-}
-
-/// `restore_command` for one file. Outside of a recovery no restartpoint is known, so `%r` is that file too.
-pub(crate) fn restore_command_for(command: &str, path: &str, name: &str) -> String {
-    archive_command_for(&command.replace("%r", name), path, name)
 }
 
 #[cfg(test)]
@@ -39,5 +42,11 @@ mod tests {
         ] {
             assert_eq!(archive_command_for(command, "pg_wal/1", "1"), expected);
         }
+    }
+
+    #[test]
+    fn a_command_that_cleans_up_is_told_to_keep_everything() {
+        let command = restore_command_for("cp /a/%f %p && pg_archivecleanup /a %r # %%r", "here", "7");
+        assert_eq!(command, "cp /a/7 here && pg_archivecleanup /a 000000000000000000000000 # %r");
     }
 }
