@@ -188,7 +188,8 @@ fn assert_carried_over(lab: &Lab, checksums: &str) -> Verdict {
     lab.wait_until_all_is_well("srv1")?;
     let settings = "select concat_ws(' ', current_setting('work_mem'), current_setting('data_checksums'), \
                     current_setting('cluster_name'), current_setting('hba_file'), current_setting('archive_command'))";
-    let wanted = format!("7MB {checksums} 17/main /etc/postgresql/17/main/pg_hba.conf cp %p /var/lib/archive/17/%f");
+    let wanted =
+        format!("7MB {checksums} 17/main /etc/postgresql/17/main/pg_hba.conf (cmp -s %p /var/lib/archive/17/%f");
     for node in lab.nodes() {
         assert_says(&lab.sql(&node, settings)?, &[&wanted])?;
         says(lab, &node, "systemctl is-enabled postgresql@17-main", 1, &["masked"])?;
