@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use super::commands::as_server_would;
+use super::commands::{as_server_would, look_up_placeholder};
 use super::status::read_extent;
 use super::unarchived::{self, ASIDE, FAILURE};
 use crate::instance::Instance;
@@ -14,6 +14,7 @@ use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
 use crate::instance::process::left_behind;
 use crate::policy::archive::command::archive_command_for;
+use crate::policy::archive::placeholders::InArchive;
 use crate::sys::{Deadline, ProgramError};
 
 /// The time limit for archiving one file. No action waits for it.
@@ -49,14 +50,21 @@ fn archive_each(instance: &Instance, pg_wal: &Path) -> Result<(), String> {
         // A primary that has begun to publish an extent fetches the rest.
         is_standby && read_extent(pg_wal).is_ok_and(|extent| extent == known)
     };
-    let (command, mut failures) = (archive_command(instance)?, Vec::new());
+    let (command, mut failures, mut withheld) = (archive_command(instance)?, Vec::new(), None);
     for name in &names {
         if failures.len() >= ATTEMPTS || !is_sender() {
             break;
         }
-        failures.extend(archive(instance, &command, pg_wal, name).err());
+        match look_up_placeholder(instance, name, &pg_wal.join(ASIDE).join(name)).map_err(|e| e.to_string())? {
+            None | Some(InArchive::Absent) => failures.extend(archive(instance, &command, pg_wal, name).err()),
+            Some(InArchive::Present) => unarchived::release(pg_wal, name).map_err(|e| e.to_string())?,
+            Some(InArchive::Unknown) => {
+                withheld =
+                    Some(format!("restore_command does not tell whether the archive has {name}; set or mend it"));
+            }
+        }
     }
-    failures.into_iter().next().map_or(Ok(()), Err)
+    failures.into_iter().next().or(withheld).map_or(Ok(()), Err)
 }
 
 fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Result<(), String> {

@@ -9,8 +9,10 @@ use crate::instance::Instance;
 use crate::instance::files::io::remove_file;
 use crate::instance::files::{control, settings};
 use crate::instance::process::{environment, left_behind, shell};
-use crate::instance::wal::segments::segment_name;
+use crate::instance::wal::history_files::{is_placeholder, number_of};
+use crate::instance::wal::segments::{file_names, segment_name};
 use crate::policy::archive::command::restore_command_for;
+use crate::policy::archive::placeholders::InArchive;
 use crate::policy::archive::refusal::Comparison;
 use crate::sys::{Deadline, Owner, Program, ProgramError};
 use crate::types::{Lsn, Position};
@@ -74,6 +76,21 @@ pub(super) fn compare(instance: &Instance, name: &str, own: &Path, begin: Option
         (Err(_), _) | (_, Err(_)) => Comparison::NotDelivered,
     };
     remove_file(&copy).map(|()| comparison)
+}
+
+/// Whether the archive has a file of this name. `None` unless the file at `own` is a placeholder for a history file.
+pub(super) fn look_up_placeholder(instance: &Instance, name: &str, own: &Path) -> io::Result<Option<InArchive>> {
+    if number_of(name).is_none() || !is_placeholder(own) {
+        return Ok(None);
+    }
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let is_real = |name: &String| number_of(name).is_some() && !is_placeholder(&pg_wal.join(name));
+    let Some(newest) = file_names(&pg_wal)?.into_iter().filter(is_real).max() else {
+        return Ok(Some(InArchive::Unknown));
+    };
+    let before = compare(instance, name, own, None)?;
+    let real = compare(instance, &newest, &pg_wal.join(&newest), None)?;
+    Ok(Some(InArchive::of(before, real, compare(instance, name, own, None)?)))
 }
 
 /// After a switch of WAL, a standby's copy of a segment may end in whatever the file held before. A page has WAL if its

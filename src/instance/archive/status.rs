@@ -125,15 +125,24 @@ impl Wal {
         Ok(file_names(&self.pg_wal)?.iter().filter_map(describe).collect())
     }
 
-    /// Hands segments to the archiver. History files are set aside for the worker, which knows their order.
-    pub(crate) fn take_over(&self, files: &[WalFile]) -> io::Result<()> {
-        let (segments, histories): (Vec<WalFile>, Vec<_>) = files.iter().partition(|file| file.begin().is_some());
-        for file in segments {
-            let name = name(file, self.segment);
-            unarchived::make_status(&self.pg_wal, &name)?;
-            remove_file(&unarchived::status(&self.pg_wal, &name, "done"))?;
+    /// Hands segments to the archiver. History files are set aside for the worker, which knows their order. So are the
+    /// segments if the archiver may have sent one of the timeline `own` already, since only the worker reads them back.
+    pub(crate) fn take_over(&self, files: &[WalFile], own: Timeline) -> io::Result<()> {
+        let statuses = file_names(&self.pg_wal.join(STATUS))?;
+        let mut completed = statuses.iter().filter_map(|name| parse(name.rsplit_once('.')?.0, self.segment));
+        let is_out_of_order = completed.any(|file| file.timeline() == own && file.begin().is_some());
+        let mut for_worker = Vec::new();
+        for file in files {
+            let name = name(*file, self.segment);
+            if file.begin().is_some() {
+                unarchived::make_status(&self.pg_wal, &name)?;
+                remove_file(&unarchived::status(&self.pg_wal, &name, "done"))?;
+            }
+            if file.begin().is_none() || is_out_of_order {
+                for_worker.push(name);
+            }
         }
-        unarchived::set_aside(&self.pg_wal, histories.iter().map(|file| name(*file, self.segment)).collect())?;
+        unarchived::set_aside(&self.pg_wal, for_worker)?;
         sync_directory(&self.pg_wal.join(STATUS))
     }
 

@@ -15,6 +15,7 @@ use super::status::{self, Wal};
 use super::unarchived::{self, ASIDE};
 use super::{commands, fetch};
 use crate::instance::directories::lock::take_lock;
+use crate::instance::files::settings;
 use crate::instance::process::launch::{self, LaunchError};
 use crate::instance::process::progress;
 use crate::instance::server::archiver::{self, Statistics};
@@ -22,6 +23,7 @@ use crate::instance::server::connect;
 use crate::instance::wal::timelines;
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::archive::files::{WalFile, WalSet};
+use crate::policy::archive::placeholders::InArchive;
 use crate::policy::archive::refusal::{Kept, Refused, Unsent, verdict};
 use crate::sys::{Deadline, Pace};
 use crate::types::{History, Timeline};
@@ -37,7 +39,7 @@ const QUERY: Duration = Duration::from_secs(10);
 /// How many files that wait for an administrator are tried in vain. `status` names as many.
 pub(crate) const RETRIES: usize = 3;
 
-/// How many fetched files may be refused before they are judged, since each takes space on the primary's volume.
+/// How many fetched files may be refused before they are judged, or be kept, since each takes space on the primary's volume.
 const MOST_UNJUDGED: usize = 32;
 
 /// What the monitor knows.
@@ -127,11 +129,18 @@ fn work_under_lock(instance: &Instance, orders: &str) -> Result<(), Halt> {
         unsent: wal.unsent(),
         wal,
         refused: Vec::new(),
+        postponed: Vec::new(),
+        can_read_back: can_read_back(instance)?,
         accepts_others: false,
         is_given: Cell::new(false),
     };
     // A restore_command that hangs must not look like a worker that does not exit.
     lock.without(|| worker.send_all(&orders.offers))
+}
+
+fn can_read_back(instance: &Instance) -> io::Result<bool> {
+    let settings = settings::read(instance, &["restore_command"], Deadline::after(QUERY)).map_err(io::Error::other)?;
+    Ok(settings.get("restore_command").is_some_and(|command| !command.is_empty()))
 }
 
 struct Worker<'a> {
@@ -142,6 +151,10 @@ struct Worker<'a> {
     unsent: Unsent,
     /// The files that the archive has refused once, and that are not judged yet.
     refused: Vec<WalFile>,
+    /// The files that are left to the next worker, because `restore_command` has not settled whether the archive has them.
+    postponed: Vec<WalFile>,
+    /// Whether there is a `restore_command`.
+    can_read_back: bool,
     /// Whether the archive has accepted a segment since its last refusal.
     accepts_others: bool,
     /// Whether the archiver has the file that is being offered. Setting files aside marks them as archived too, and must not
@@ -152,26 +165,26 @@ struct Worker<'a> {
 impl Worker<'_> {
     fn send_all(&mut self, offers: &[Offer]) -> Result<(), Halt> {
         self.wal.locked(|wal| unarchived::drop_shared(&wal.pg_wal))?;
+        self.unsent.unconfirmed.retain(|name, _| self.wal.is_aside(name));
+        self.unsent.refused.retain(|name, _| self.wal.is_aside(name) || self.wal.is_ready(name));
         self.await_own_history()?;
         // A refusal sets more files aside.
-        while let new @ [_, ..] =
-            &self.aside(|file| self.why_kept(file).is_none() && !self.refused.contains(&file))?[..]
-        {
+        while let new @ [_, ..] = &self.aside(|file| self.why_kept(file).is_none())?[..] {
             if self.statistics()?.failing().is_some() {
                 self.require_acceptance()?;
             }
             new.iter().try_for_each(|file| self.send(*file))?;
         }
-        self.retry(&self.aside(|file| self.why_kept(file).is_some() && !self.refused.contains(&file))?)?;
+        self.retry(&self.aside(|file| self.why_kept(file).is_some())?)?;
         offers.iter().try_for_each(|offer| self.send_offer(offer))?;
         self.judge_refused()
     }
 
-    /// The history files come first, and the highest of them before the others: a server does not start from an archive
-    /// whose newest one is a placeholder.
+    /// The files that this worker has yet to try. The history files come first, and the highest of them before the others:
+    /// a server does not start from an archive whose newest one is a placeholder.
     fn aside(&self, is_wanted: impl Fn(WalFile) -> bool) -> io::Result<Vec<WalFile>> {
         let mut files = self.wal.locked(Wal::aside)?;
-        files.retain(|file| is_wanted(*file));
+        files.retain(|file| is_wanted(*file) && !self.refused.contains(file) && !self.postponed.contains(file));
         files.sort_by_key(|file| (file.begin(), Reverse(file.timeline())));
         Ok(files)
     }
@@ -191,6 +204,16 @@ impl Worker<'_> {
         if is_archived || file.is_superseded(&self.history, self.wal.segment) {
             return Ok(self.wal.locked(|wal| wal.release(&[file]))?);
         }
+        let name = self.name(file);
+        match commands::look_up_placeholder(self.instance, &name, &self.wal.pg_wal.join(ASIDE).join(&name))? {
+            Some(InArchive::Present) => {
+                log::info!("skipping the placeholder {name}: the archive has a file of that name");
+                return self.forget(file);
+            }
+            Some(InArchive::Unknown) => return self.postpone(file, Kept::Unverified),
+            None if self.unsent.unconfirmed.contains_key(&name) => return self.read_back(file),
+            None | Some(InArchive::Absent) => {}
+        }
         if self.offer(file)? == Answer::Taken {
             return Ok(());
         }
@@ -203,19 +226,44 @@ impl Worker<'_> {
         }
     }
 
+    /// Forgets a file that the archive has accepted, unless it is a segment that cannot be read back.
+    fn read_back(&mut self, file: WalFile) -> Result<(), Halt> {
+        let why = if file.begin().is_some() { self.verdict(file, false)? } else { None };
+        match why {
+            Some(why) => self.postpone(file, why),
+            None => self.forget(file),
+        }
+    }
+
+    fn postpone(&mut self, file: WalFile, why: Kept) -> Result<(), Halt> {
+        let name = self.name(file);
+        if self.unsent.note_unconfirmed(&name, why) {
+            log::warn!("restore_command does not show that the archive has {name}; keeping it in pg_wal/{ASIDE}");
+        }
+        self.postponed.push(file);
+        Ok(self.wal.locked(|wal| wal.store_unsent(&self.unsent))?)
+    }
+
+    fn forget(&mut self, file: WalFile) -> Result<(), Halt> {
+        self.unsent.forget(&self.name(file));
+        Ok(self.wal.locked(|wal| wal.release(&[file]).and_then(|()| wal.store_unsent(&self.unsent)))?)
+    }
+
     /// An administrator may have moved the archive's copy of a file away, replaced it, or mended `restore_command`.
     fn retry(&mut self, kept: &[WalFile]) -> Result<(), Halt> {
         let mut in_vain = 0;
         for &file in kept {
             let why = self.why_kept(file);
-            if why.is_some_and(Kept::is_offered_again) && self.offer(file)? == Answer::Taken {
-                continue;
-            }
-            if self.verdict(file, true)? != why {
+            let is_taken = why.is_some_and(Kept::is_offered_again) && self.offer(file)? == Answer::Taken;
+            if !is_taken && self.verdict(file, true)? != why {
                 self.send(file)?;
-                continue;
+                if !self.postponed.contains(&file) {
+                    continue;
+                }
             }
-            in_vain += 1;
+            if self.wal.is_aside(&self.name(file)) {
+                in_vain += 1;
+            }
             if in_vain == RETRIES {
                 break;
             }
@@ -228,6 +276,9 @@ impl Worker<'_> {
         let route = fetch::route_to(self.instance, &offer.host);
         let mut failure = None;
         for file in offered.files(&self.history.clone(), self.wal.segment) {
+            if self.unsent.unconfirmed.len() + self.unsent.refused.len() >= MOST_UNJUDGED {
+                break;
+            }
             // Two nodes may offer the same file.
             let extent = self.wal.locked(Wal::extent)?;
             if extent.is_none_or(|extent| extent.has(file) || extent.waiting.has(file)) {
@@ -273,8 +324,7 @@ impl Worker<'_> {
                 self.unsent.refused.insert(name, why);
             } else {
                 log::info!("skipping {name}: the archive refuses it, since it has it already");
-                self.unsent.refused.remove(&name);
-                self.wal.locked(|wal| wal.release(&[file]))?;
+                self.forget(file)?;
             }
         }
         Ok(self.wal.locked(|wal| wal.store_unsent(&self.unsent))?)
@@ -291,7 +341,7 @@ impl Worker<'_> {
         Ok(verdict(refused, commands::compare(self.instance, &name, &path, file.begin())?))
     }
 
-    /// Has the archiver try a file that is set aside, and forgets it if the archive takes it.
+    /// Has the archiver try a file that is set aside, and [reads it back](Self::read_back) if the archive takes it.
     fn offer(&mut self, file: WalFile) -> Result<Answer, Halt> {
         let (name, before) = (self.name(file), self.statistics()?);
         self.release_last_archived(&before)?;
@@ -314,16 +364,16 @@ impl Worker<'_> {
         });
         let is_taken = matches!(answer, Ok(Answer::Taken));
         self.wal.locked(|wal| {
-            if is_taken {
-                return wal.release(&[file]);
-            }
-            if wal.is_ready(&name) {
-                unarchived::set_aside(&wal.pg_wal, vec![name])?;
+            if !is_taken && wal.is_ready(&name) {
+                unarchived::set_aside(&wal.pg_wal, vec![name.clone()])?;
             }
             Ok(())
         })?;
         self.accepts_others = is_taken && (self.accepts_others || file.begin().is_some());
         progress::wake_archiver(self.instance);
+        if is_taken && self.wal.is_aside(&name) {
+            self.read_back(file)?;
+        }
         answer
     }
 
@@ -347,9 +397,10 @@ impl Worker<'_> {
         Ok(())
     }
 
-    /// The archiver may succeed with a file after it has been set aside: see [`use_up_attempts`].
+    /// The archiver may succeed with a file after it has been set aside: see [`use_up_attempts`]. Where that can be read
+    /// back, a refusal finds it to be a duplicate instead.
     fn release_last_archived(&self, now: &Statistics) -> io::Result<()> {
-        let name = now.last_archived.as_deref().filter(|name| self.wal.is_aside(name));
+        let name = now.last_archived.as_deref().filter(|name| !self.can_read_back && self.wal.is_aside(name));
         let Some(file) = name.and_then(|name| status::parse(name, self.wal.segment)) else { return Ok(()) };
         self.wal.locked(|wal| wal.release(&[file]))
     }

@@ -3,8 +3,39 @@
 //! A restore to the latest timeline asks the archive for one number after another, and stops at the first that is missing
 //! (`findNewestTimeLine` in timeline.c). So the numbers that a promotion has skipped must be there, and PostgreSQL
 //! archives only the history file that it has written itself.
+//!
+//! But a lost primary may have archived the real file of such a number, without which its timeline cannot be restored.
+//! pgBackRest, barman-cloud and `cp` would overwrite that. So a placeholder is sent only to an archive that lacks the name:
+//!
+//! | `restore_command` | the placeholder |
+//! |---|---|
+//! | delivers a file of that name | is forgotten: any history file of that number serves |
+//! | delivers the newest real history file, and none of that name before or after that | is sent |
+//! | delivers neither, or is not set | is kept |
 
+use super::refusal::Comparison;
 use crate::types::Timeline;
+
+/// Whether the archive has a file under a placeholder's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum InArchive {
+    Present,
+    Absent,
+    Unknown,
+}
+
+impl InArchive {
+    /// A `restore_command` fails alike for a file that is absent and for an archive that is away. `real` tells them apart.
+    pub(crate) fn of(before: Comparison, real: Comparison, after: Comparison) -> InArchive {
+        if before.is_delivered() || after.is_delivered() {
+            InArchive::Present
+        } else if real.is_delivered() {
+            InArchive::Absent
+        } else {
+            InArchive::Unknown
+        }
+    }
+}
 
 /// A history file in `pg_wal`.
 #[derive(Clone, Copy, Debug)]

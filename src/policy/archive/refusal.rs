@@ -12,6 +12,11 @@
 //! | | fails | is kept |
 //! | is the newest refused segment | is not set | is kept: the last primary may have been lost while it wrote that |
 //! | any other | is not set | is forgotten |
+//!
+//! # A segment that is accepted out of order
+//!
+//! Success proves nothing then: Barman with `--parallel` skips every name that is not above the last one it has sent. So
+//! such a segment is forgotten only when `restore_command` delivers the same WAL, or is not set.
 
 use std::collections::BTreeMap;
 
@@ -26,6 +31,12 @@ pub(crate) enum Comparison {
     NoRestoreCommand,
 }
 
+impl Comparison {
+    pub(crate) fn is_delivered(self) -> bool {
+        matches!(self, Comparison::Same | Comparison::Different)
+    }
+}
+
 /// What matters of the refused file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refused {
@@ -35,7 +46,7 @@ pub(crate) enum Refused {
     Other,
 }
 
-/// Why a refused file is kept.
+/// Why a file is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Kept {
@@ -45,7 +56,8 @@ pub(crate) enum Kept {
 }
 
 impl Kept {
-    /// An unverified file is most likely a plain duplicate, and each offer counts as a failure in `pg_stat_archiver`.
+    /// An unverified segment is most likely a plain duplicate, and each offer counts as a failure in `pg_stat_archiver`. An
+    /// unverified placeholder could overwrite a real history file.
     pub(crate) fn is_offered_again(self) -> bool {
         self != Kept::Unverified
     }
@@ -61,7 +73,7 @@ pub(crate) fn verdict(file: Refused, comparison: Comparison) -> Option<Kept> {
     }
 }
 
-/// What the worker could not get into the archive. Each entry needs an administrator.
+/// What the worker could not get into the archive. The refused files and those not fetched need an administrator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Unsent {
@@ -69,6 +81,35 @@ pub(crate) struct Unsent {
     pub refused: BTreeMap<String, Kept>,
     /// Why the WAL that a node offers could not be fetched, by the name of the node.
     pub not_fetched: BTreeMap<String, String>,
+    /// How often `restore_command` was asked in vain about a file that does not count as refused yet.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unconfirmed: BTreeMap<String, u8>,
+}
+
+/// Workers are a minute apart, and Barman delivers a file only after its next `barman cron`.
+const MOST_LOOKS: u8 = 3;
+
+impl Unsent {
+    /// Notes that `restore_command` has not settled whether the archive has this file. True if it counts as refused from
+    /// now on.
+    pub(crate) fn note_unconfirmed(&mut self, name: &str, why: Kept) -> bool {
+        if let Some(kept) = self.refused.get_mut(name) {
+            *kept = why;
+            return false;
+        }
+        let looks = self.unconfirmed.remove(name).unwrap_or(0).saturating_add(1);
+        if looks < MOST_LOOKS {
+            self.unconfirmed.insert(name.to_owned(), looks);
+            return false;
+        }
+        self.refused.insert(name.to_owned(), why);
+        true
+    }
+
+    pub(crate) fn forget(&mut self, name: &str) {
+        self.refused.remove(name);
+        self.unconfirmed.remove(name);
+    }
 }
 
 #[cfg(test)]

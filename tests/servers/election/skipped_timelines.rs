@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::support::archive::{round, waiting};
+use crate::support::archive::{round, waiting, warnings};
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes, own};
 use crate::support::transition::Promotion;
@@ -35,7 +35,7 @@ fn with_archive() -> (Arc<Cluster>, Node, Node, PathBuf) {
     primary.sql("create table row (n int)");
     cluster.move_address_to(&primary);
     let (standby, backup) = (cluster.backup_of(&primary, "srv2"), cluster.backup_of(&primary, "restored"));
-    standby.configure(&archive_into(archive.to_str().unwrap()));
+    standby.configure(&format!("{}\n{}", archive_into(archive.to_str().unwrap()), restore_from(&archive)));
     standby.run_as_standby();
     primary.await_streaming("srv2");
     primary.stop_fast();
@@ -99,18 +99,39 @@ fn a_restore_to_the_latest_timeline_finds_what_follows_skipped_numbers() {
     assert_eq!(backup.sql("select n from row limit 1"), "4");
 }
 
-/// One of the lost primaries has archived its history: the archive keeps that one.
+/// One of the lost primaries has archived its history, and the command overwrites, as pgBackRest does with such a file.
 #[test]
-#[ignore = "long"]
-fn an_archive_that_has_the_real_file_goes_on_archiving() {
+fn a_placeholder_is_sent_only_to_an_archive_that_is_known_to_lack_the_file() {
+    const REAL: &str = "1\t0/3000000\tno recovery target specified\n";
     let (cluster, standby, _backup, archive) = with_archive();
-    fs::write(archive.join("00000003.history"), "1\t0/3000000\tno recovery target specified\n").unwrap();
+    let set_up = |restore: &str| {
+        standby.configure(&format!("archive_mode = on\narchive_command = 'cp %p {}/%f'\n{restore}", archive.display()));
+        standby.sql("select pg_reload_conf()");
+    };
+    let (real, skipped) = (archive.join("00000003.history"), archive.join("00000002.history"));
+    set_up("");
+    fs::write(&real, REAL).unwrap();
+    own(&real);
     promote_beyond_lost_timelines(&cluster, &standby);
-    wait_until("it is given up, since the archive takes all else", || {
-        look(&standby);
-        archive.join("00000002.history").exists() && !standby.data.join("pg_wal/unarchived").exists()
+    wait_until("it warns", || {
+        round(&standby, 8);
+        assert_eq!(fs::read_to_string(&real).unwrap(), REAL);
+        warnings(&standby).contains("'archived-unverified':'00000002.history'")
     });
-    assert_eq!(standby.sql("select last_failed_wal from pg_stat_archiver"), "00000003.history");
+    set_up("restore_command = 'touch asked; false'");
+    wait_until("the archive seems to be away", || {
+        round(&standby, 8);
+        standby.data.join("asked").exists()
+    });
+    round(&standby, 8);
+    assert!(!skipped.exists());
+
+    set_up(&restore_from(&archive));
+    wait_until("the archive has all numbers", || {
+        round(&standby, 8);
+        skipped.exists() && waiting(&standby).is_empty() && !warnings(&standby).contains("archive")
+    });
+    assert_eq!(fs::read_to_string(&real).unwrap(), REAL);
 }
 
 /// A primary that was lost, or a person's promotion, has archived the history of a timeline that was given up. A server that
@@ -558,9 +579,9 @@ fn an_archive_that_is_away_for_a_while_gets_every_number() {
     wait_until("the archiver has caught up", || waiting(&standby).is_empty());
     let away = archive.with_file_name("away");
     fs::rename(&archive, &away).unwrap();
-    wait_until("the archiver fails", || {
+    wait_until("it warns", || {
         round(&standby, 8);
-        !fails_with(&standby).is_empty()
+        warnings(&standby).contains("archived-unverified")
     });
     look(&standby);
     assert!(waiting(&standby).contains(&"00000003.history".to_owned()));

@@ -383,6 +383,29 @@ fn a_file_that_the_lost_primary_archived_in_part_is_named_and_blocks_nothing() {
     assert!(!warnings(&scene.new).contains("archive"), "{}", warnings(&scene.new));
 }
 
+/// Barman with `--parallel` reports success for a segment that is older than the last one it has sent, and sends nothing.
+#[test]
+fn a_late_segment_that_the_archive_drops_is_kept_and_named() {
+    let scene = Scene::new(Setup::WithRestoreCommand);
+    let late = scene.late_segments(2);
+    scene.lose_primary();
+    let (at, first) = (scene.archive.path().display(), &late[0]);
+    scene.add_setting(&format!("archive_command = 'test %f = {first} -a -e drops || cp %p {at}/%f'"));
+    scene.new.write("drops", "");
+    let promotion = Promotion::new(&scene.new, &["srv2"]);
+    promotion.announce(&[&scene.new]);
+    promotion.promote().expect_code(0);
+    let own = scene.new.sql("select pg_walfile_name(pg_switch_wal())");
+    wait_until("the new timeline is archived first", || scene.path(&own).exists());
+    scene.await_warning(&format!("'archive-refuses':'{first}'"));
+    assert_eq!(waiting(&scene.new), [first.clone()]);
+
+    fs::remove_file(scene.new.data.join("drops")).unwrap();
+    scene.await_whole(&late);
+    round(&scene.new, 8);
+    assert!(!warnings(&scene.new).contains("archive"), "{}", warnings(&scene.new));
+}
+
 /// The first of two repositories has the files, and the command fails for the second.
 #[test]
 fn what_restore_command_delivers_is_kept_while_archive_command_fails() {

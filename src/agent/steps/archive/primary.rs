@@ -81,7 +81,7 @@ fn take_over(round: &mut Round<'_>, history: &History, is_new: bool) -> Result<(
         files.retain(|file| !aside.contains(file));
         files.sort();
         files.dedup();
-        wal.take_over(&files)?;
+        wal.take_over(&files, own)?;
         if let Some(extent) = inherited {
             // The archiver may have sent them before the next look.
             let here = files.iter().copied().filter(|file| wal.has(*file));
@@ -116,7 +116,7 @@ fn update_extent(round: &mut Round<'_>, history: &History) -> Result<Extent, Fai
     let reached = Position { timeline: own, end: Lsn(end.segment_at(size) * size) };
     let archives_always = round.notes.mode == ArchiveMode::Always;
     let (extent, waiting) = round.with_wal(move |wal| {
-        let (stored, refused) = (wal.extent()?, refused_files(wal, size)?);
+        let (stored, refused) = (wal.extent()?, refused_files(wal, &history, size)?);
         let waiting = wal.waiting(&history)?;
         let queue = Queue { reached, waiting: &waiting, refused: &refused, size };
         let mut extent = stored.clone().map_or_else(|| Extent::first(queue), |stored| stored.advanced(queue));
@@ -136,13 +136,13 @@ fn update_extent(round: &mut Round<'_>, history: &History) -> Result<Extent, Fai
 }
 
 /// The files that wait for an administrator. One that is merely unverified is forgotten once a base backup begins after
-/// it.
-fn refused_files(wal: &Wal, size: u64) -> io::Result<Vec<WalFile>> {
+/// it, or for a placeholder on the present timeline.
+fn refused_files(wal: &Wal, history: &History, size: u64) -> io::Result<Vec<WalFile>> {
     let mut refused = Vec::new();
     for (name, why) in wal.unsent().refused {
         let Some(file) = status::parse(&name, size) else { continue };
-        let end = file.begin().map(|begin| Lsn(begin.0 + size));
-        if why == Kept::Unverified && wal.is_aside(&name) && wal.start_of_last_backup()? >= end {
+        let end = file.begin().map_or(history.last().begin, |begin| Lsn(begin.0 + size));
+        if why == Kept::Unverified && wal.is_aside(&name) && wal.start_of_last_backup()? >= Some(end) {
             wal.release(&[file])?;
         } else {
             refused.push(file);

@@ -93,7 +93,7 @@ impl Round<'_> {
 
     /// Notes for `status` what the worker has left, as far as it still holds.
     pub(super) fn note_unsent(&mut self, waiting: &[WalFile]) -> Result<(), Failure> {
-        let Unsent { mut refused, mut not_fetched } = self.with_wal(|wal| Ok(wal.unsent()))?;
+        let Unsent { mut refused, mut not_fetched, .. } = self.with_wal(|wal| Ok(wal.unsent()))?;
         let has_some = !refused.is_empty() || !not_fetched.is_empty();
         let file_of = |name: &String| status::parse(name, self.notes.segment);
         refused.retain(|name, _| file_of(name).is_some_and(|file| waiting.contains(&file)));
@@ -101,7 +101,8 @@ impl Round<'_> {
         if has_some && refused.is_empty() && not_fetched.is_empty() && !supervisor::is_at_work(self.cx.instance()) {
             self.with_wal(|wal| wal.store_unsent(&Unsent::default()))?;
         }
-        self.notes.readings.unsent = Unsent { refused: refused.into_iter().take(RETRIES).collect(), not_fetched };
+        let refused = refused.into_iter().take(RETRIES).collect();
+        self.notes.readings.unsent = Unsent { refused, not_fetched, ..Unsent::default() };
         Ok(())
     }
 
