@@ -13,6 +13,7 @@ pub mod claim;
 pub(crate) mod connections;
 pub(crate) mod controllers;
 pub mod corosync;
+pub(crate) mod covered;
 pub(crate) mod decisions;
 pub(crate) mod drain;
 pub(crate) mod drills;

@@ -42,7 +42,9 @@ use crate::policy::lag::Lag;
 use crate::policy::next_start::NextStart;
 use crate::policy::reachability::Reachability;
 use crate::sys::Deadline;
-use crate::types::{About, HbaReport, KeptAside, KeptEntry, KeptVersion, NodeName, Pending, Reply, Timeline};
+use crate::types::{
+    About, HbaReport, KeptAside, KeptEntry, KeptVersion, LostCommits, NodeName, Pending, Reply, Timeline,
+};
 
 /// What each node has published. The value of a stopped instance stays until its node leaves the cluster. All texts are
 /// printable ASCII.
@@ -232,7 +234,7 @@ pub fn read_lag(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, 
         .collect())
 }
 
-/// `keep_aside` usually allows far fewer, but the system user can make any number of such directories.
+/// There are usually far fewer, but nothing bounds those that only a person removes.
 const MAX_KEPT: usize = 20;
 
 /// Replaces a node's list. An unchanged one starts no transition.
@@ -279,7 +281,13 @@ fn kept_attribute(cluster: &Cluster) -> String {
 fn kept_text(kept: &[KeptEntry]) -> String {
     let entry = |(kept, version): &KeptEntry| {
         let bytes = kept.bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string());
-        let commits = if kept.has_commits { "commits" } else { "no-commits" };
+        // 0.5.0 takes any word but the first for "commits".
+        let commits = match kept.commits {
+            LostCommits::None => "no-commits".to_owned(),
+            LostCommits::Unacknowledged(count) => format!("unacknowledged={count}"),
+            LostCommits::MaybeAcknowledged(count) => format!("commits={count}"),
+            LostCommits::Unknown => "commits".to_owned(),
+        };
         let version = match version {
             Some(KeptVersion { major, is_linked: true }) => format!(" linked {major}"),
             Some(KeptVersion { major, is_linked: false }) => format!(" whole {major}"),
@@ -290,11 +298,20 @@ fn kept_text(kept: &[KeptEntry]) -> String {
     kept.iter().take(MAX_KEPT).map(entry).collect::<Vec<_>>().join("; ")
 }
 
+fn parse_commits(word: &str) -> LostCommits {
+    match word.split_once('=').map(|(kind, count)| (kind, count.parse())) {
+        Some(("unacknowledged", Ok(count))) => LostCommits::Unacknowledged(count),
+        Some(("commits", Ok(count))) => LostCommits::MaybeAcknowledged(count),
+        None if word == "no-commits" => LostCommits::None,
+        Some(_) | None => LostCommits::Unknown,
+    }
+}
+
 fn parse_kept(text: &str) -> Option<Vec<KeptEntry>> {
     let entry = |text: &str| {
         let mut words = text.split_whitespace();
         let (name, bytes) = (free_text(words.next()?), words.next()?.parse().ok());
-        let kept = KeptAside { name, bytes, has_commits: words.next()? != "no-commits" };
+        let kept = KeptAside { name, bytes, commits: parse_commits(words.next()?) };
         let version = match (words.next(), words.next().and_then(|major| major.parse().ok())) {
             (Some(kind @ ("whole" | "linked")), Some(major)) => {
                 Some(KeptVersion { major, is_linked: kind == "linked" })
@@ -336,7 +353,8 @@ mod tests {
     #[test]
     fn a_list_is_written_as_it_was_read() {
         let list = "20261121T224002Z-7-4F-3000148 16777216 commits; 20261002T080041Z-3-0-0 - no-commits; \
-                    20261003T080041Z-3-0-0 7 no-commits whole 15; 20261004T080041Z-3-0-0 7 no-commits linked 15";
+                    20261003T080041Z-3-0-0 7 no-commits whole 15; 20261004T080041Z-3-0-0 7 no-commits linked 15; \
+                    20261005T080041Z-3-0-1 7 commits=95; 20261006T080041Z-3-0-1 7 unacknowledged=2";
         let kept = parse_kept(list).unwrap();
         assert_eq!(kept_text(&kept), list);
         assert_eq!(kept[3].1, Some(KeptVersion { major: 15, is_linked: true }));

@@ -89,7 +89,8 @@ fn terms<'a>(
     kept: &'a [(NodeName, Option<Vec<KeptAside>>)],
 ) -> Vec<Term<'a>> {
     let term = |entry: &'a Promotion| {
-        let is_left = |kept: &KeptAside| kept.has_commits && kept.fork().is_some_and(|fork| fork.end == entry.fork);
+        let is_left =
+            |kept: &KeptAside| kept.commits.may_exist() && kept.fork().is_some_and(|fork| fork.end == entry.fork);
         let keepers = kept.iter().filter(|(_, list)| list.iter().flatten().any(is_left));
         let lasted = until.map(|end| end.since(entry.at));
         // Before an activation the other site wrote, for a time that only its own history has.

@@ -20,7 +20,7 @@ use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::serving;
 use crate::survey::snapshot::is_root;
 use crate::sys::Deadline;
-use crate::types::{KeptAside, KeptEntry, KeptVersion, NodeName, as_user, listed, size};
+use crate::types::{KeptAside, KeptEntry, KeptVersion, LostCommits, NodeName, as_user, listed, size};
 
 /// How long a removal may take.
 const REMOVAL: Duration = Duration::from_secs(3600);
@@ -104,8 +104,16 @@ fn row(node: &NodeName, (kept, version): &KeptEntry) -> Vec<String> {
         (None, Some(fork)) => format!("WAL beyond {}", fork.end),
         (None, None) => "data directory".to_owned(),
     };
-    let commits = if kept.has_commits { "possibly" } else { "none" };
-    vec![node.to_string(), kept.name.clone(), size_of(kept), holds, commits.to_owned()]
+    vec![node.to_string(), kept.name.clone(), size_of(kept), holds, commits_of(kept)]
+}
+
+fn commits_of(kept: &KeptAside) -> String {
+    match kept.commits {
+        LostCommits::None => "none".to_owned(),
+        LostCommits::Unacknowledged(count) => format!("{count}, not acknowledged"),
+        LostCommits::MaybeAcknowledged(count) => count.to_string(),
+        LostCommits::Unknown => "possibly".to_owned(),
+    }
 }
 
 fn size_of(kept: &KeptAside) -> String {
@@ -120,7 +128,9 @@ fn json(node: Option<&NodeName>, (kept, version): &KeptEntry) -> Value {
         "bytes": kept.bytes,
         "timeline": kept.fork().map(|fork| fork.timeline.0),
         "fork": kept.fork().map(|fork| fork.end.to_string()),
-        "may_hold_lost_commits": kept.has_commits,
+        "commits": kept.commits.count(),
+        "may_hold_lost_commits": kept.commits.may_exist(),
+        "may_hold_acknowledged_commits": kept.commits.may_be_acknowledged(),
         "version": version.map(|version| version.major),
         "linked": version.is_some_and(|version| version.is_linked),
     })
@@ -173,7 +183,10 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
         };
     refuse_if_needed()?;
     let risk = match item.version {
-        _ if item.summary.has_commits => " It may hold the only copy of some commits.".to_owned(),
+        _ if item.summary.commits.may_exist() => match item.summary.commits.count() {
+            Some(count) => format!(" It holds the only copy of some commits: {count}."),
+            None => " It may hold the only copy of some commits.".to_owned(),
+        },
         Some(KeptVersion { major, is_linked: false }) => format!(" It may be the last way back to PostgreSQL {major}."),
         Some(KeptVersion { is_linked: true, .. }) | None => String::new(),
     };

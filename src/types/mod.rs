@@ -41,7 +41,7 @@ pub(crate) use order::{NodeOrder, NodeTask, UpgradeStep};
 pub use order::{Order, Reply, Task};
 pub use priorities::Priorities;
 pub use record::{Newer, Record, Stored, Versioned};
-pub use reports::{About, Intent, KeptAside, Pending, Promotion, Succession};
+pub use reports::{About, Intent, KeptAside, LostCommits, Pending, Promotion, Succession};
 pub(crate) use reports::{KeptEntry, KeptVersion};
 pub use score::Score;
 pub(crate) use server_options::{given_settings, split_words, start_option};

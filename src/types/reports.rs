@@ -48,8 +48,40 @@ pub struct KeptAside {
     pub name: String,
     /// The size of its files, unless counting took too long.
     pub bytes: Option<u64>,
-    /// Whether it may hold commits that the primary lacks.
-    pub has_commits: bool,
+    /// The commits in it that the primary lacks.
+    pub commits: LostCommits,
+}
+
+/// The commits of clients that a kept directory holds, and the primary lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LostCommits {
+    /// There are none.
+    None,
+    /// So many, which all still waited for a synchronous standby.
+    Unacknowledged(u64),
+    /// So many, of which clients may have been told.
+    MaybeAcknowledged(u64),
+    /// They could not be counted.
+    Unknown,
+}
+
+impl LostCommits {
+    pub(crate) fn count(self) -> Option<u64> {
+        match self {
+            LostCommits::None => Some(0),
+            LostCommits::Unacknowledged(count) | LostCommits::MaybeAcknowledged(count) => Some(count),
+            LostCommits::Unknown => None,
+        }
+    }
+
+    pub(crate) fn may_exist(self) -> bool {
+        self != LostCommits::None
+    }
+
+    /// Only a person removes such commits.
+    pub(crate) fn may_be_acknowledged(self) -> bool {
+        matches!(self, LostCommits::MaybeAcknowledged(_) | LostCommits::Unknown)
+    }
 }
 
 impl KeptAside {
@@ -76,7 +108,7 @@ pub(crate) struct KeptVersion {
     pub(crate) is_linked: bool,
 }
 
-/// An entry in a node's list. [`KeptAside`] is public, and so cannot grow.
+/// An entry in a node's list.
 pub(crate) type KeptEntry = (KeptAside, Option<KeptVersion>);
 
 /// How a node came to be the primary.

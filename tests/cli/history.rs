@@ -46,6 +46,7 @@ fn the_json_has_these_fields() {
     let kept = serde_json::json!([{
         "node": "srv3", "name": "20261121T224102Z-7-0-800", "since": "2026-11-21T22:41:02Z", "bytes": 16_777_216,
         "timeline": 7, "fork": "0/800", "may_hold_lost_commits": true, "linked": false, "version": null,
+        "commits": null, "may_hold_acknowledged_commits": true,
     }]);
     assert_eq!(json("kept --json")["kept"], kept);
 }

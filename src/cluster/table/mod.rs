@@ -123,6 +123,13 @@ attributes! {
         if_newer: IgnoredWithWarning,
     }
 
+    /// The history of a primary whose election obeyed the record of synchronous commits.
+    COVERED: History {
+        name: Around("pgbaton_covered-", ""),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+    }
+
     /// What the archive has.
     ARCHIVED: Extent {
         name: Around("pgbaton_archived-", ""),

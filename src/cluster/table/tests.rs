@@ -124,6 +124,7 @@ impl Released {
             "1 0/2000000 1 0/5000000 - - 1 0/7000000 0/2000000 archived=0/2000000-0/5000000 waiting=0/5000000-0/7000000",
         ];
         self.texts(&ARCHIVED, "pgbaton_archived-pgsql", Private, &extents);
+        self.texts(&COVERED, "pgbaton_covered-pgsql", Private, &["1@0/0 3@0/6000100"]);
         self.texts(&UNARCHIVED, "pgbaton_unarchived-pgsql", Private, &["3-4,0/5000000-0/9000000"]);
         self.texts(&SLOT_COPIES, "pgbaton_slots-pgsql", Private, &["2"]);
         self.texts(&OLDEST, "pgbaton-pgsql-oldest", Private, &["5A/1F000000"]);

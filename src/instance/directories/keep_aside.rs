@@ -10,7 +10,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use super::kept::write_list;
+use super::kept::{let_stay, write_list};
 use super::own_files::{self, copy_durably};
 use super::paths::is_there;
 use super::tree;
@@ -84,7 +84,7 @@ fn can_be_kept(data: &Path, name: &PathBuf) -> bool {
 /// When a file cannot be put back.
 pub(in crate::instance) fn restore_own_files(kept: &Path, data: &Path) -> Result<(), String> {
     take_away(kept, data, |from, to| {
-        let moved = move_durably(data, from, to);
+        let moved = let_stay(kept).and_then(|()| move_durably(data, from, to));
         moved.unwrap_or_else(|why| {
             log::warn!("{} cannot be kept aside, and the rewind will remove it: {why}", from.display())
         });

@@ -13,7 +13,7 @@ use super::tree;
 use crate::instance::files::io::{beside, read_small, replace};
 use crate::policy::rejoin::aside;
 use crate::sys::now;
-use crate::types::{KeptVersion, Lsn, Moment, Timeline};
+use crate::types::{KeptVersion, LostCommits, Lsn, Moment, Timeline};
 
 /// The name of a new kept directory, made of the time, the timeline and the LSN of the fork. If that is taken, by a
 /// rejoin within the same second or under a clock that was set back, it is that of the next free second.
@@ -45,12 +45,13 @@ pub(in crate::instance) struct Kept {
     pub(in crate::instance) data: PathBuf,
     /// Its sequence number; 0 if an older agent made it.
     number: u64,
-    /// It neither counts for `keep_aside` nor is removed for it.
-    is_requested: bool,
+    /// Only a person removes it, so it does not count for `keep_aside`.
+    stays: bool,
+    /// A rewind that is unfinished, perhaps for good, has yet to give WAL back to the archiver.
+    has_unarchived: bool,
     /// The primary had all of its data.
     is_spare: bool,
-    /// It may hold commits that the primary lacks.
-    pub(in crate::instance) has_commits: bool,
+    pub(in crate::instance) commits: LostCommits,
 }
 
 impl Kept {
@@ -100,17 +101,54 @@ fn kept_beside(data: &Path) -> Vec<Kept> {
         let text = text_of_list(&entry.path().join(LIST))?;
         let number = text.lines().nth(1).and_then(|line| line.strip_prefix(NUMBER)?.parse().ok());
         let says = |words: &str| text.lines().any(|line| line == words);
-        let (is_spare, has_commits) = (says(SPARE), !says(SPARE) && !says(NO_COMMIT));
+        let commits = commits_in(&text);
         Some(Kept {
             path: entry.path(),
             data: data.to_owned(),
             number: number.unwrap_or(0),
-            is_requested: says(ON_REQUEST),
-            is_spare,
-            has_commits,
+            stays: says(ON_REQUEST) || commits.may_be_acknowledged(),
+            has_unarchived: is_there(&entry.path().join(UNARCHIVED)),
+            is_spare: says(SPARE),
+            commits,
         })
     });
     kept.collect()
+}
+
+/// The lines of a `README.txt` about these commits. 0.5.0 understands only [`ON_REQUEST`], and then removes nothing.
+pub(in crate::instance) fn lines_for(commits: LostCommits) -> String {
+    match commits {
+        LostCommits::None => format!("{COMMITS}0\n"),
+        LostCommits::Unacknowledged(count) => format!("{COMMITS}{count}\n{UNACKNOWLEDGED}\n"),
+        LostCommits::MaybeAcknowledged(count) => format!("{COMMITS}{count}\n{ON_REQUEST}\n"),
+        LostCommits::Unknown => format!("{ON_REQUEST}\n"),
+    }
+}
+
+fn commits_in(list: &str) -> LostCommits {
+    let says = |words: &str| list.lines().any(|line| line == words);
+    if list.lines().any(|line| line.starts_with(EARLIER_FORK)) {
+        return LostCommits::Unknown;
+    }
+    match list.lines().find_map(|line| line.strip_prefix(COMMITS)?.parse().ok()) {
+        Some(0) => LostCommits::None,
+        Some(count) if says(UNACKNOWLEDGED) => LostCommits::Unacknowledged(count),
+        Some(count) => LostCommits::MaybeAcknowledged(count),
+        None if says(SPARE) || says(NO_COMMIT) => LostCommits::None,
+        // All that 0.5.0 has noted are the records, the agent's own among them.
+        None => {
+            let counted = list.lines().filter(|line| counts_commits(line));
+            match counted.filter_map(|line| line.split_whitespace().nth(1)?.parse().ok()).fold(0, u64::saturating_add) {
+                0 => LostCommits::Unknown,
+                count => LostCommits::MaybeAcknowledged(count),
+            }
+        }
+    }
+}
+
+/// Whether a line of `pg_waldump --stats=record` counts commits. A prepared transaction's may be in another node's WAL.
+pub(in crate::instance) fn counts_commits(line: &str) -> bool {
+    ["Transaction/COMMIT", "Transaction/PREPARE"].iter().any(|word| line.trim_start().starts_with(word))
 }
 
 /// Removes the directories beyond `keep`. `spared` are those of the current rejoin; `used` are those that the agent
@@ -121,9 +159,9 @@ fn kept_beside(data: &Path) -> Vec<Kept> {
 pub(in crate::instance) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[PathBuf]) -> io::Result<()> {
     // A removal can take long, so what is in use is looked up again for the second kind.
     for has_commits in [true, false] {
-        let (all, facts): (Vec<_>, Vec<_>) = not_in_use(data, spared, used).into_iter().unzip();
+        let (all, facts): (Vec<_>, Vec<_>) = removable(data, spared, used).into_iter().unzip();
         let surplus = aside::surplus(keep, &facts).into_iter().map(|at| &all[at]);
-        for kept in surplus.filter(|kept| kept.has_commits == has_commits) {
+        for kept in surplus.filter(|kept| kept.commits.may_exist() == has_commits) {
             log::info!("removing {}: more than keep_aside={keep} directories are kept", kept.path.display());
             kept.remove()?;
         }
@@ -136,7 +174,7 @@ pub(in crate::instance) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path
 /// # Errors
 /// When one cannot be removed.
 pub(in crate::instance) fn remove_spare(data: &Path, spared: &[&Path], used: &[PathBuf]) -> io::Result<bool> {
-    let mut spare = not_in_use(data, spared, used);
+    let mut spare = removable(data, spared, used);
     spare.retain(|(kept, facts)| kept.is_spare && !facts.is_current);
     for (kept, _) in &spare {
         log::info!("removing {}: free space is short, and the primary has all of its data", kept.path.display());
@@ -145,16 +183,18 @@ pub(in crate::instance) fn remove_spare(data: &Path, spared: &[&Path], used: &[P
     Ok(!spare.is_empty())
 }
 
-/// The kept directories that are not in use, oldest first, each with the facts that the retention rule needs.
-fn not_in_use(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, aside::KeptDirectory)> {
+/// The kept directories that the agent may remove, oldest first, each with the facts that the retention rule needs.
+fn removable(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, aside::KeptDirectory)> {
     let (home, used) = (resolve(data), [used, &working_directories()].concat());
     let spared: Vec<_> = spared.iter().map(|path| resolve(path)).collect();
     let with_facts = |kept: Kept| {
         let directory = kept.directory();
-        let facts = aside::KeptDirectory { has_commits: kept.has_commits, is_current: spared.contains(&directory) };
-        (!home.starts_with(&directory) && !is_worked_in(&directory, &used)).then_some((kept, facts))
+        let facts =
+            aside::KeptDirectory { has_commits: kept.commits.may_exist(), is_current: spared.contains(&directory) };
+        let is_needed = kept.has_unarchived && !facts.is_current;
+        (!is_needed && !home.starts_with(&directory) && !is_worked_in(&directory, &used)).then_some((kept, facts))
     };
-    all_kept(data).into_iter().filter(|kept| !kept.is_requested).filter_map(with_facts).collect()
+    all_kept(data).into_iter().filter(|kept| !kept.stays).filter_map(with_facts).collect()
 }
 
 /// The kept directories that are in use. Only root can see that for all processes, so the agent checks on the worker's
@@ -217,10 +257,19 @@ const NUMBER: &str = "Number: ";
 /// The line for a directory whose data the primary also has.
 pub(in crate::instance) const SPARE: &str = "The primary has all of it.";
 
-/// The line for a directory that an administrator has had replaced. Only that person can tell what it is worth.
+/// The line for a directory that an administrator has had replaced, or that may hold the only copy of something.
 pub(in crate::instance) const ON_REQUEST: &str = "It stays until you remove it.";
-/// The line for a rewound directory that had no acknowledged commit beyond the fork.
+/// The line for a rewound directory that had no commit beyond the fork.
 pub(in crate::instance) const NO_COMMIT: &str = "No transaction was committed beyond the fork.";
+
+const COMMITS: &str = "Commits of clients that the primary lacks: ";
+const UNACKNOWLEDGED: &str = "All of them still waited for a synchronous standby, so none was acknowledged.";
+
+/// The beginning of the line for a directory that holds more than was counted.
+pub(in crate::instance) const EARLIER_FORK: &str = "It was rewound to ";
+
+/// The directory in a rewind's kept one for common WAL that is not archived yet, until the rewind is done.
+pub(in crate::instance) const UNARCHIVED: &str = "unarchived";
 
 /// The line for what an upgrade or its rollback has kept.
 pub(in crate::instance) const OF_UPGRADE: &str = "Why: pgbaton upgrade";
@@ -236,9 +285,19 @@ pub(in crate::instance) fn version_of(kept: &Path) -> Option<KeptVersion> {
 
 /// Adds a note to the file, once, that the directory holds more than was counted.
 pub(in crate::instance) fn add_commits_to_list(kept: &Path, words: &str) -> io::Result<()> {
+    let is_outdated = |line: &str| [NO_COMMIT, UNACKNOWLEDGED, words].contains(&line) || line.starts_with(COMMITS);
+    let Some(text) = text_of_list(&kept.join(LIST)) else { return Ok(()) };
+    replace_by_staying(kept, text.lines().filter(|line| !is_outdated(line)).chain([words]))
+}
+
+/// Leaves the removal of a kept directory to a person.
+pub(in crate::instance) fn let_stay(kept: &Path) -> io::Result<()> {
+    text_of_list(&kept.join(LIST)).map_or(Ok(()), |text| replace_by_staying(kept, text.lines()))
+}
+
+fn replace_by_staying<'a>(kept: &Path, lines: impl Iterator<Item = &'a str>) -> io::Result<()> {
+    let lines: Vec<_> = lines.filter(|line| *line != ON_REQUEST).chain([ON_REQUEST, ""]).collect();
     let list = kept.join(LIST);
-    let Some(text) = text_of_list(&list) else { return Ok(()) };
-    let lines: Vec<_> = text.lines().filter(|line| *line != NO_COMMIT && *line != words).chain([words, ""]).collect();
     replace(&list, &beside(&list, ".new"), 0o600, lines.join("\n").as_bytes())
 }
 
@@ -290,7 +349,7 @@ mod tests {
     fn make_kept(directory: &Path, name: &str) -> PathBuf {
         let path = directory.join(name);
         fs::create_dir(&path).unwrap();
-        fs::write(path.join(LIST), format!("{FIRST_LINE}\n\nlist\n")).unwrap();
+        fs::write(path.join(LIST), format!("{FIRST_LINE}\n\n{NO_COMMIT}\n")).unwrap();
         path
     }
 
@@ -322,7 +381,7 @@ mod tests {
         for name in ["main.kept-2080", "main.kept-2026", "main.kept-2025"] {
             let path = directory.path().join(name);
             fs::create_dir(&path).unwrap();
-            write_list(&path, &data, "").unwrap();
+            write_list(&path, &data, NO_COMMIT).unwrap();
         }
         remove_oldest(&data, 2, &[], &[]).unwrap();
         assert_eq!(kept_names(directory.path()), ["main.kept-2025", "main.kept-2026"]);
@@ -338,6 +397,32 @@ mod tests {
         assert_eq!(kept_names(directory.path()), ["main.kept-1"]);
     }
 
+    #[test]
+    fn what_may_be_the_only_copy_of_something_is_never_removed() {
+        let (directory, data) = data_directory();
+        let of_0_5_0 =
+            "Transaction/COMMIT    94 ( 49.47)   3196 ( 33.00)\nTransaction/PREPARE  1 ( 0.52)\nHeap/INSERT 95";
+        let lists = [
+            (lines_for(LostCommits::MaybeAcknowledged(7)), LostCommits::MaybeAcknowledged(7)),
+            (lines_for(LostCommits::Unknown), LostCommits::Unknown),
+            (of_0_5_0.to_owned(), LostCommits::MaybeAcknowledged(95)),
+            ("The whole data directory of srv1.".to_owned(), LostCommits::Unknown),
+            (lines_for(LostCommits::Unacknowledged(2)), LostCommits::Unknown),
+            (NO_COMMIT.to_owned(), LostCommits::None),
+            (NO_COMMIT.to_owned(), LostCommits::None),
+        ];
+        let path = |number: usize| directory.path().join(format!("main.kept-{number}"));
+        for (number, (list, _)) in lists.iter().enumerate() {
+            fs::create_dir(path(number)).unwrap();
+            write_list(&path(number), &data, list).unwrap();
+        }
+        add_commits_to_list(&path(4), &format!("{EARLIER_FORK}srv3")).unwrap();
+        fs::create_dir(path(5).join(UNARCHIVED)).unwrap();
+        let_stay(&path(6)).unwrap();
+        remove_oldest(&data, 0, &[], &[]).unwrap();
+        assert_eq!(Vec::from_iter(all_kept(&data).iter().map(|kept| kept.commits)), lists.map(|(_, commits)| commits));
+    }
+
     fn make_spare(directory: &Path, name: &str, data: &Path) -> PathBuf {
         let path = make_kept(directory, name);
         write_list(&path, data, &format!("{SPARE}\nWhy: it is too far behind")).unwrap();
@@ -349,7 +434,8 @@ mod tests {
     fn what_the_primary_has_as_well_goes_before_what_only_this_node_has() {
         let (directory, data) = data_directory();
         for name in ["main.kept-1", "main.kept-2"] {
-            make_kept(directory.path(), name);
+            let path = make_kept(directory.path(), name);
+            write_list(&path, &data, &lines_for(LostCommits::Unacknowledged(1))).unwrap();
         }
         for (number, keep, expected) in [
             (3, 1, &["main.kept-2", "main.kept-3"][..]),
@@ -403,7 +489,7 @@ mod tests {
         assert!(!old.exists());
         // A kept link that leads to the data directory itself.
         std::os::unix::fs::symlink(&data, directory.path().join("main.kept-0")).unwrap();
-        fs::write(data.join(LIST), FIRST_LINE).unwrap();
+        fs::write(data.join(LIST), format!("{FIRST_LINE}\n{NO_COMMIT}")).unwrap();
         remove_oldest(&data, 0, &[], &[]).unwrap();
         assert!(data.join("PG_VERSION").is_file());
     }

@@ -305,7 +305,7 @@ pub(in crate::instance) fn lead(directory: &Path, link: &Path, to: &Path) -> io:
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::directories::kept::{moved_with, remove_oldest};
+    use crate::instance::directories::kept::{all_kept, moved_with};
     use crate::instance::directories::paths::resolve;
     use crate::instance::directories::tablespaces::refuse_missing_tablespace;
 
@@ -438,7 +438,7 @@ mod tests {
         fs::create_dir(&stranger).unwrap();
         symlink(&stranger, scene.kept.join("pg_tblspc/1")).unwrap();
         assert_eq!(moved_with(&scene.data, &scene.kept).len(), 2);
-        remove_oldest(&scene.data, 0, &[], &[]).unwrap();
+        all_kept(&scene.data)[0].remove().unwrap();
         assert!(stranger.is_dir());
         let names = fs::read_dir(scene.home.path()).unwrap().map(|entry| entry.unwrap().file_name());
         assert!(names.into_iter().all(|name| !name.to_string_lossy().contains(".kept-")));

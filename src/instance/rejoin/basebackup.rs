@@ -15,6 +15,7 @@ use nix::unistd::{AccessFlags, access};
 use super::abandon::keep_from_start;
 use super::complaints::{CloneFailure, Complaints};
 use super::hold::Hold;
+use super::lost_commits::Diverged;
 use super::marker::{Marker, Phase};
 use super::progress::Recorder;
 use super::source::Source;
@@ -23,12 +24,12 @@ use super::{discard, from_backup, transfer, trial};
 use crate::instance::Instance;
 use crate::instance::archive::status::COPY_LABEL;
 use crate::instance::archive::unarchived;
-use crate::instance::directories::kept::{self, SPARE, remove_oldest};
+use crate::instance::directories::kept::{self, remove_oldest};
 use crate::instance::directories::lock::Lock;
 use crate::instance::directories::outside::{self, Move, Outside, Places};
 use crate::instance::directories::paths::{self, resolve};
 use crate::instance::directories::staging::{self, Staging};
-use crate::instance::directories::{own_files, restored, tablespaces};
+use crate::instance::directories::{restored, tablespaces};
 use crate::instance::files::io::sync_directory;
 use crate::instance::files::{control, layout, settings, signal_file, volume};
 use crate::instance::upgrade::link;
@@ -148,7 +149,8 @@ impl Clone<'_> {
             marker.save(data)?;
         }
         let left = unarchived::count(&data.join("pg_wal"));
-        self.moving(marker, &home, &list(marker, &home, left)).run()?;
+        let diverged = Diverged { instance: self.instance, owner: &self.owner, source: &self.source };
+        self.moving(marker, &home, &diverged.describe_before_clone(marker, &home, left)).run()?;
         if let Some(kept) = marker.kept.as_ref().filter(|_| marker.touched) {
             keep_from_start(kept).map_err(|e| format!("cannot prevent {} from being started: {e}", kept.display()))?;
         }
@@ -443,26 +445,6 @@ impl Clone<'_> {
             false => self.source.name_primary_as(theirs.as_ref(), node, copy),
         }
     }
-}
-
-/// The description of the old directory, for its `README.txt`.
-fn list(marker: &Marker, home: &Path, left: usize) -> String {
-    let Marker { why, node, .. } = marker;
-    let closed =
-        || own_files::list(home).map_or(true, |own| own.iter().any(|name| own_files::is_unreadable(&home.join(name))));
-    let spare = if marker.spare && left == 0 && !closed() { format!("{SPARE}\n") } else { String::new() };
-    let what = match marker.first_kept().filter(|_| marker.touched) {
-        Some(first) => {
-            format!(
-                "The half rewound data directory of {node}, which cannot be started. What only this node had is \
-                 in {}.",
-                first.display()
-            )
-        }
-        None => format!("The whole data directory of {node}."),
-    };
-    let stays = if marker.requested { format!("{}\n", kept::ON_REQUEST) } else { String::new() };
-    format!("{spare}{stays}Why: {why}\n{what}\nWAL files not archived yet: {left}")
 }
 
 /// The staging directories for all locations that the clone fills.

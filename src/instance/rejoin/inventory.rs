@@ -67,7 +67,7 @@ fn item(kept: Kept, counting: Deadline) -> Item {
     let bytes = size([outside.clone(), vec![kept.path.clone()]].concat(), counting);
     let readme = text_of_list(&kept.path.join(LIST)).unwrap_or_default();
     let version = kept::version_of(&kept.path);
-    Item { summary: KeptAside { name, bytes, has_commits: kept.has_commits }, readme, outside, version, kept }
+    Item { summary: KeptAside { name, bytes, commits: kept.commits }, readme, outside, version, kept }
 }
 
 fn size(mut directories: Vec<PathBuf>, deadline: Deadline) -> Option<u64> {

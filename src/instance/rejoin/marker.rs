@@ -89,12 +89,16 @@ pub struct Marker {
     pub timeline: u32,
     /// The primary's address, if it overrides the one in `primary_conninfo`.
     pub host: Option<String>,
-    /// How many directories are kept aside at most.
+    /// How many directories without acknowledged commits are kept aside at most.
     pub keep: u32,
     /// The kept directories that were in use when the worker was started; the worker may lack the privileges to see
     /// that.
     #[serde(default)]
     pub worked_in: Vec<PathBuf>,
+    /// The forks beyond which no synchronous commit was acknowledged, as of the worker's start. Older agents do not
+    /// write this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub covered_forks: Vec<String>,
     /// The directory that this rejoin has kept aside.
     pub kept: Option<PathBuf>,
     /// For a clone: the external directories that the data directory links to.
@@ -224,6 +228,7 @@ impl Marker {
             host: None,
             keep: 0,
             worked_in: Vec::new(),
+            covered_forks: Vec::new(),
             kept: None,
             outside: Places::default(),
             kept_before: None,

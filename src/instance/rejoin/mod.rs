@@ -12,6 +12,7 @@ pub(crate) mod first_copy;
 pub(super) mod from_backup;
 pub mod hold;
 pub mod inventory;
+mod lost_commits;
 pub mod marker;
 pub mod own_wal;
 pub(crate) mod progress;

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use super::shape;
 use crate::instance::archive::unarchived;
 use crate::instance::directories::keep_aside::{add_own_files, remove_own_files};
+use crate::instance::directories::kept::UNARCHIVED;
 use crate::instance::directories::{own_files, tree};
 use crate::instance::files::io::{beside, in_place_of, sync_directory, sync_parent};
 use crate::instance::files::volume::require_space_beside;
@@ -25,9 +26,6 @@ const BEFORE_RECOVERY: &str = "before-recovery";
 
 /// The directory for WAL that was in common with the first source, but not with a later one.
 pub(super) const EARLIER: &str = "earlier";
-
-/// The directory for common WAL that is not archived yet, until the rewind is done.
-const UNARCHIVED: &str = "unarchived";
 
 /// The temporary name of the kept directory; it gets its final name only when it is complete.
 pub(super) fn unfinished(data: &Path) -> PathBuf {

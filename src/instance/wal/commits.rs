@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use super::{reach, timelines};
 use crate::instance::Instance;
 use crate::instance::files::control;
+use crate::policy::rejoin::lost_commits::Tally;
 use crate::sys::Deadline;
 use crate::types::{Lsn, Position, size};
 
@@ -19,6 +20,12 @@ const STATISTICS: [&str; 8] = ["2619", "2696", "2840", "2841", "3429", "3430", "
 
 /// How many transactions clients have committed or prepared from this position on, which is the start of a record.
 pub(crate) fn of_clients_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<usize, String> {
+    let tally = tally_since(instance, since, deadline)?;
+    Ok(usize::try_from(tally.commits).unwrap_or(usize::MAX))
+}
+
+/// The same, and whether one of them has shown not to wait for a standby.
+pub(crate) fn tally_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<Tally, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
     let Position { timeline, end } = reach::end_by_files(instance, &control, deadline)?.ok_or("there is no WAL")?;
     let fork = timelines::lineage_of(instance, timeline).map_err(|error| error.to_string())?.last().begin;
@@ -29,7 +36,7 @@ pub(crate) fn of_clients_since(instance: &Instance, since: Position, deadline: D
         return Err(format!("it has {}", size(end.bytes_beyond(since.end))));
     }
     if end <= since.end {
-        return Ok(0);
+        return Ok(Tally::default());
     }
     // Earlier records show which transactions had begun by then.
     let begin = Lsn(since.end.segment_at(control.segment_size) * control.segment_size);
@@ -81,33 +88,48 @@ fn word_after<'a>(text: &'a str, label: &str) -> Option<&'a str> {
     text.split_once(label)?.1.trim_start().split([' ', ',', ';', ':']).next()
 }
 
-fn count(records: &str, since: Lsn) -> Option<usize> {
+/// A commit that waits for a standby is among the running transactions, although its record is written
+/// (`CommitTransaction` in xact.c). `running` is like `... oldestRunningXid 740; 2 xacts: 741 740`.
+fn are_all_running(committed: &BTreeSet<u32>, running: &str) -> bool {
+    let listed = running.split_once(" xacts: ").map_or("", |(_, list)| list.split(';').next().unwrap_or(list));
+    committed.is_subset(&listed.split_whitespace().filter_map(|xid| xid.parse().ok()).collect())
+}
+
+fn count(records: &str, since: Lsn) -> Option<Tally> {
     let (mut writers, mut agents) = (BTreeSet::new(), BTreeSet::new());
     // Transactions from this ID on have begun after the first record.
     let mut first_new: Option<u32> = None;
-    let (mut commits, mut has_arrived) = (0, false);
+    let (mut tally, mut committed) = (Tally::default(), BTreeSet::new());
+    let (mut has_arrived, mut was_restarted) = (false, false);
     for line in records.lines().filter(|line| line.starts_with("rmgr:")) {
         let record = Record::parse(line)?;
         has_arrived = record.at >= since;
         match (record.manager, record.kind) {
-            ("Standby", "RUNNING_XACTS") if first_new.is_none() => {
-                first_new = Some(word_after(record.description, "nextXid")?.parse().ok()?);
+            ("Standby", "RUNNING_XACTS") => {
+                first_new = first_new.or(Some(word_after(record.description, "nextXid")?.parse().ok()?));
+                tally.has_one_that_returned |= !are_all_running(&committed, record.description);
             }
+            ("XLOG", "CHECKPOINT_SHUTDOWN") => was_restarted |= has_arrived,
             ("LogicalMessage", _) if record.description.contains("prefix \"pgbaton\"") => _ = agents.insert(record.xid),
             ("Transaction", "COMMIT") => {
                 let is_new = first_new.is_some_and(|first| record.xid.wrapping_sub(first) < 1 << 31);
                 let is_seen_whole =
                     (is_new || agents.contains(&record.xid)) && !record.description.contains("subxacts");
                 if has_arrived && (writers.contains(&record.xid) || !is_seen_whole) {
-                    commits += 1;
+                    committed.insert(record.xid);
+                    tally.commits += 1;
+                    tally.has_one_that_returned |= was_restarted;
                 }
             }
-            ("Transaction", "PREPARE" | "COMMIT_PREPARED" | "ABORT_PREPARED") if has_arrived => commits += 1,
+            ("Transaction", "PREPARE" | "COMMIT_PREPARED" | "ABORT_PREPARED") if has_arrived => {
+                tally.commits += 1;
+                tally.has_one_that_returned |= was_restarted;
+            }
             _ if record.is_upkeep() => {}
             _ => _ = writers.insert(record.xid),
         }
     }
-    has_arrived.then_some(commits)
+    has_arrived.then_some(tally)
 }
 
 #[cfg(test)]
@@ -120,11 +142,27 @@ mod tests {
     const COMMIT: &str = "COMMIT 2027-01-02 10:00:00.000000 UTC";
 
     /// Only the last record is missing on the standby.
-    fn commits(records: &[(&str, u32, &str)]) -> Option<usize> {
+    fn commits(records: &[(&str, u32, &str)]) -> Option<u64> {
+        tally(records, records.len() as u64 - 1).map(|tally| tally.commits)
+    }
+
+    fn tally(records: &[(&str, u32, &str)], since: u64) -> Option<Tally> {
         let line = |(at, (manager, xid, text)): (usize, &(&str, u32, &str))| {
             format!("rmgr: {manager:11} len (rec/tot): 34/ 34, tx: {xid:10}, lsn: 0/{at:08X}, prev 0/0, desc: {text}")
         };
-        count(&Vec::from_iter(records.iter().enumerate().map(line)).join("\n"), Lsn(records.len() as u64 - 1))
+        count(&Vec::from_iter(records.iter().enumerate().map(line)).join("\n"), Lsn(since))
+    }
+
+    #[test]
+    fn a_commit_has_returned_if_it_no_longer_runs_or_follows_a_restart() {
+        let (row, commit) = (("Heap", 740, ROW), ("Transaction", 740, COMMIT));
+        let waits =
+            ("Standby", 0, "RUNNING_XACTS nextXid 742 latestCompletedXid 739 oldestRunningXid 740; 2 xacts: 741 740");
+        let ended = ("Standby", 0, "RUNNING_XACTS nextXid 741 latestCompletedXid 740 oldestRunningXid 741");
+        let restart = ("XLOG", 0, "CHECKPOINT_SHUTDOWN redo 0/2000028; tli 1");
+        let has_returned = |records: &[_]| tally(records, 0).unwrap().has_one_that_returned;
+        assert!(!has_returned(&[row, commit, waits, restart]));
+        assert!(has_returned(&[row, commit, ended]) && has_returned(&[restart, row, commit]));
     }
 
     #[test]

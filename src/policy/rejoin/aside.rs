@@ -22,14 +22,15 @@
 //!
 //! Which kept-aside directories are removed when there are more than `keep_aside`?
 //!
-//! Directories that may hold commits which the primary lacks have the first claim; the others share what is left.
+//! Directories with commits that were never acknowledged have the first claim; the others share what is left.
 //!
 //! | the directory | counts | is removed |
 //! |---|---|---|
-//! | is in use, was replaced on request, or is the data directory itself | no | never; it is not passed to this rule |
+//! | may hold acknowledged commits, unarchived WAL or a file that somebody has added | no | never; it is not passed to this rule |
+//! | is in use, was replaced on request, or is the data directory itself | no | the same |
 //! | was made by the current rejoin | yes | never |
-//! | may hold commits that the primary lacks | yes | oldest first, and only to make way for others of its kind |
-//! | holds no such commits | yes | oldest first, to make way for any other |
+//! | holds commits that were [never acknowledged](super::lost_commits) | yes | oldest first, and only to make way for others of its kind |
+//! | holds no commit that the primary lacks | yes | oldest first, to make way for any other |
 
 /// Where the old data directory is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,7 +157,7 @@ pub fn refusal(site: &Site) -> Option<String> {
 /// A kept-aside directory that is not in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeptDirectory {
-    /// It may hold commits that the primary lacks.
+    /// It holds commits that the primary lacks, and that were never acknowledged.
     pub has_commits: bool,
     /// The current rejoin made it.
     pub is_current: bool,

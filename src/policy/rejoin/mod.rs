@@ -4,6 +4,7 @@ pub mod archive;
 pub mod aside;
 pub mod attempt;
 pub(crate) mod discard;
+pub(crate) mod lost_commits;
 pub mod marker;
 pub(crate) mod obstacles;
 pub mod placing;

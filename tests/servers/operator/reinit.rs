@@ -48,7 +48,7 @@ fn in_service() -> (Node, Node) {
 
 fn kept_long_ago(node: &Node) -> PathBuf {
     let kept = node.directory_beside("data.kept-20200101T000000Z-1-0-100");
-    fs::write(kept.join("README.txt"), "Kept aside by pgbaton\nNumber: 1\n").unwrap();
+    fs::write(kept.join("README.txt"), "Kept aside by pgbaton\nNumber: 1\nThe primary has all of it.\n").unwrap();
     kept
 }
 
@@ -158,7 +158,7 @@ fn a_start_that_would_fail_takes_a_fresh_order_instead() {
     call(&old, "start").run().expect_code(0);
     monitor_until_streaming(&old, &call(&old, "monitor"));
     expect_following(&old, &new);
-    assert!(cluster.attributes.permanent("srv1", "kept").ends_with(" commits"));
+    assert!(cluster.attributes.permanent("srv1", "kept").ends_with(" commits=1"));
 }
 
 #[test]

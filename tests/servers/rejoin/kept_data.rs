@@ -7,7 +7,7 @@ use std::process::Command;
 
 use crate::support::agent::Call;
 use crate::support::node::{Node, Seen, as_owner_of_files, bindir, own, run};
-use crate::support::rejoin::{Diverged, bindir_with, diverged, diverged_with, expect_following};
+use crate::support::rejoin::{Diverged, bindir_with, diverged, diverged_by, diverged_with, expect_following};
 
 const NO_REWIND: &str = "wal_log_hints = off";
 
@@ -174,12 +174,26 @@ fn a_clone_in_the_place_of_a_rewind_takes_nothing_of_the_primary_for_the_nodes_o
     assert_eq!((of_rewind, kept.len()), (1, 2), "{kept:?}");
 }
 
+const WITHOUT_COMMITS: &str = "Kept aside by pgbaton\n\nNo transaction was committed beyond the fork.\n";
+
+/// The old primary has written WAL, and committed none of it: its directory counts for `keep_aside`.
+fn diverged_without_commits() -> Diverged {
+    diverged_by(
+        "",
+        |_| {},
+        |old| {
+            old.sql("begin; insert into rows values (1); rollback");
+            old.sql("select pg_switch_wal()");
+        },
+    )
+}
+
 #[test]
 #[ignore = "long"]
 fn what_was_just_kept_outlives_names_of_a_clock_that_was_wrong() {
-    let Diverged { old, new, .. } = diverged();
+    let Diverged { old, new, .. } = diverged_without_commits();
     let ahead = old.directory_beside("data.kept-20990101T000000Z-1-0-0");
-    fs::write(ahead.join("README.txt"), "Kept aside by pgbaton\n\n").unwrap();
+    fs::write(ahead.join("README.txt"), WITHOUT_COMMITS).unwrap();
     own(&ahead.join("README.txt"));
     old.call("start").parameter("keep_aside", "1").timeout(60_000).run_to_the_end().expect_code(0);
     expect_following(&old, &new);
@@ -191,10 +205,10 @@ fn what_was_just_kept_outlives_names_of_a_clock_that_was_wrong() {
 #[test]
 #[ignore = "long"]
 fn a_kept_directory_that_a_person_works_in_as_root_is_not_removed() {
-    let Diverged { old, new, .. } = diverged();
+    let Diverged { old, new, .. } = diverged_without_commits();
     let kept = ["1", "2"].map(|day| {
         let kept = old.directory_beside(&format!("data.kept-2020010{day}T000000Z-1-0-0"));
-        fs::write(kept.join("README.txt"), "Kept aside by pgbaton\n\n").unwrap();
+        fs::write(kept.join("README.txt"), WITHOUT_COMMITS).unwrap();
         own(&kept.join("README.txt"));
         kept
     });

@@ -5,6 +5,7 @@ mod empty_data_directory;
 mod from_backup;
 mod inherited_wal;
 mod kept_data;
+mod lost_commits;
 mod rewind_and_clone;
 mod tablespaces;
 mod torn_record;

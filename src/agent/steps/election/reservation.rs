@@ -21,6 +21,8 @@ pub(crate) struct Reserved {
     keepers: Vec<NodeName>,
     /// This node has also written the number to its own file.
     promised: bool,
+    /// The election has obeyed a record of synchronous commits with a copy on a standby.
+    is_covered: bool,
 }
 
 fn announce(cx: &Context, timeline: Timeline) -> Result<(), Failure> {
@@ -70,7 +72,9 @@ pub(crate) fn reserve_timeline(
     }
     let placeholders = history_files::write_placeholders(cx.instance(), &skipped, cx.deadline());
     placeholders.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
-    Ok(Reserved { timeline: next, keepers, promised })
+    // Only such an election leaves a confirmed position: see `Memory::begin_anew`.
+    let is_covered = cx.notes.load().sync.confirmed().is_some();
+    Ok(Reserved { timeline: next, keepers, promised, is_covered })
 }
 
 /// Reserves the number on the `keepers`. Returns whether this node has also written it to its own file.
@@ -102,6 +106,7 @@ pub(crate) fn announce_what_is_not_noted(cx: &Context, reserved: &Reserved) {
 pub(crate) fn reserve_what_was_taken(cx: &Context, session: Option<&Session>, reserved: &Reserved) {
     let deadline = cx.deadline().at_most(Duration::from_secs(2));
     let taken = session.and_then(|session| standbys::sending(session, deadline).ok()).map(|sending| sending.timeline);
+    cx.notes.change(|notes| notes.rejoin.note_promotion(taken.unwrap_or(reserved.timeline), reserved.is_covered));
     let Some(taken) = taken.filter(|taken| *taken > reserved.timeline) else { return };
     let skipped: Vec<Timeline> = (reserved.timeline.0..taken.0).map(Timeline).collect();
     log::warn!("the server chose timeline {taken}: its archive has a history file for timeline {}", reserved.timeline);

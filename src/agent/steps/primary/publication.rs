@@ -6,7 +6,7 @@ use super::promotion_history;
 use crate::agent::context::Context;
 use crate::agent::notes::{Event, Notes, Timer};
 use crate::agent::steps::checks;
-use crate::cluster::{finish, record, reports, wal_retention};
+use crate::cluster::{covered, finish, record, reports, wal_retention};
 use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
 use crate::instance::wal::timelines;
@@ -54,6 +54,11 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadlin
     let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
     let history = timelines::with_ids_since(cx.instance(), history, since, control.segment_size, deadline);
     let record = Record { system: control.system, primary: cx.node.name()?, history };
+    // Before the record, which lets the last primary begin its rewind.
+    if cx.notes.load().rejoin.is_covered(timeline) {
+        let published = covered::publish(cx.cluster(), &record.history, deadline.at_most(deadline.remaining() / 4));
+        published.unwrap_or_else(|error| log::warn!("what the last primary keeps aside may not be removed: {error}"));
+    }
     let publishing = record::begin_publishing(cx.cluster(), Some(&record))?;
     if may_write && written.as_ref() != Some(&record) {
         log::info!("the record in the cluster configuration: {record}");

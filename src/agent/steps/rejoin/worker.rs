@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
+use crate::cluster::covered;
 use crate::instance::rejoin::{Marker, supervisor};
 use crate::policy::lifecycle::start::RETURN;
 use crate::policy::rejoin::discard::Disposal;
@@ -39,8 +40,14 @@ pub(super) fn start(cx: &Context, plan: &Plan) -> Result<(), Failure> {
 pub(super) fn start_with(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     // The worker removes old kept directories, and as the system user it cannot see who else works in one.
     let plan = Plan { worked_in: supervisor::kept_and_worked_in(cx.instance()), ..plan.clone() };
+    let mut marker = Marker::from(&plan);
+    if plan.work.is_rewind() {
+        // Without them, what the rewind keeps aside stays until somebody removes it.
+        let forks = covered::read_forks(cx.cluster(), cx.deadline().at_most(ASKING.min(cx.deadline().remaining() / 4)));
+        marker.covered_forks = forks.unwrap_or_default().iter().map(ToString::to_string).collect();
+    }
     // The ticket is in the marker before the worker exists, so an earlier worker that is slow to begin does nothing.
-    let ticket = supervisor::new_ticket(cx.instance(), &Marker::from(&plan), cx.deadline())?;
+    let ticket = supervisor::new_ticket(cx.instance(), &marker, cx.deadline())?;
     let started = match wish {
         Disposal::KeepAside => supervisor::start_worker(cx.instance(), &cx.request.resource, ticket),
         Disposal::Discard => supervisor::start_discarding_worker(cx.instance(), &cx.request.resource, ticket),

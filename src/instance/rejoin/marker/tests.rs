@@ -16,6 +16,7 @@ fn marker() -> Marker {
         host: None,
         keep: 3,
         worked_in: Vec::new(),
+        covered_forks: Vec::new(),
         kept: None,
         kept_before: Some("/data.kept-1".into()),
         done: None,

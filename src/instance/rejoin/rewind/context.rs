@@ -6,12 +6,13 @@ use crate::instance::Instance;
 use crate::instance::directories::lock::Lock;
 use crate::instance::files::control::{self, ControlData};
 use crate::instance::files::settings;
+use crate::instance::rejoin::lost_commits::read_history;
 use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::source::Source;
 use crate::policy::rejoin::attempt::RewindError;
 use crate::policy::rejoin::rewind_failure::judge_query;
 use crate::sys::{Deadline, Owner};
-use crate::types::ParsePositionError;
+use crate::types::{ParsePositionError, Timeline};
 
 /// Long enough for a copy of any size; terminating the worker is the agent's business.
 pub(super) const LONG: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -61,9 +62,7 @@ impl Rewind<'_> {
     }
 
     pub(super) fn history_of_source(&self, marker: &Marker) -> Result<String, RewindError> {
-        let file = format!("pg_wal/{:08X}.history", marker.timeline);
-        let sql = format!("select encode(pg_read_binary_file('{file}', 0, 1000000, true), 'escape')");
-        self.ask(&sql, Deadline::after(SHORT)).map_err(judge_query)
+        self.ask(&read_history(Timeline(marker.timeline)), Deadline::after(SHORT)).map_err(judge_query)
     }
 
     pub(super) fn control_data(&self) -> Result<ControlData, String> {

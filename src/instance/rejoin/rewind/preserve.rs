@@ -7,16 +7,17 @@ use super::checks::{Replay, refuse_gap_at_first, refuse_other_fork, require_spac
 use super::context::{LONG, Rewind, SHORT, unreadable_history};
 use super::program::Plan;
 use crate::instance::archive::{self, unarchived};
-use crate::instance::directories::kept::{NO_COMMIT, add_commits_to_list, new_name};
+use crate::instance::directories::kept::{self, EARLIER_FORK, NO_COMMIT, add_commits_to_list, new_name};
 use crate::instance::files::control::ControlData;
 use crate::instance::files::volume::require_space;
+use crate::instance::rejoin::lost_commits::Diverged;
 use crate::instance::rejoin::marker::{Marker, Phase};
 use crate::instance::rejoin::own_wal;
 use crate::instance::wal::segments::name_of_segment;
 use crate::instance::wal::{reach, timelines};
 use crate::policy::rejoin::attempt::RewindError;
 use crate::sys::Deadline;
-use crate::types::{Common, History, Lsn, Timeline};
+use crate::types::{Common, History, LostCommits, Lsn, Position, Timeline};
 
 pub(super) fn fill_in(rewind: &Rewind<'_>, way: Replay, kept: &Path) -> io::Result<()> {
     let size = rewind.control_data().map_err(io::Error::other)?.segment_size.max(1);
@@ -59,7 +60,7 @@ pub(super) fn keep_from_earlier_fork(
     }
     own_wal::save_earlier(rewind.instance.data_directory(), kept, fork.segment_at(size)..first.segment_at(size), size)?;
     let words = format!(
-        "It was rewound to {} in the end, which forked off at {fork}: what was written after that counts, too. Where pg_wal does \
+        "{EARLIER_FORK}{} in the end, which forked off at {fork}: what was written after that counts, too. Where pg_wal does \
          not reach back so far, the rest is in {}.",
         marker.primary,
         own_wal::EARLIER
@@ -89,7 +90,13 @@ pub(super) fn preserve(
     own_wal::remove_made_in_advance(data, control.checkpoint.segment_at(size), size).map_err(|e| e.to_string())?;
     require_space_for_wal(rewind, size)?;
     let kept = new_name(data, timeline, plan.fork);
-    own_wal::finish(data, &kept, &describe(rewind, marker, timeline, (plan.fork, end), size))?;
+    let diverged = Diverged { instance, owner: &rewind.owner, source: &rewind.source };
+    let commits = diverged.before_rewind(marker, control, Position { timeline, end: plan.fork });
+    let records = statistics(rewind, timeline, (plan.fork, end), size);
+    // The records tell whether there are any, also where it is not known whose they are.
+    let commits = if records.starts_with(NO_COMMIT) { LostCommits::None } else { commits };
+    let text = format!("{}{}{records}", describe(rewind, marker, timeline, (plan.fork, end)), kept::lines_for(commits));
+    own_wal::finish(data, &kept, &text)?;
     log::info!("the WAL from {redo} to {end} is kept in {}", kept.display());
     (marker.own, marker.fork) = (Some(own.history.to_string()), Some(plan.fork.to_string()));
     (marker.redo, marker.kept) = (Some(redo.to_string()), Some(kept));
@@ -128,13 +135,7 @@ fn redo_of(rewind: &Rewind<'_>, plan: &Plan, control: &ControlData) -> Result<Ls
 }
 
 /// The description of the kept directory, for its `README.txt`.
-fn describe(
-    rewind: &Rewind<'_>,
-    marker: &Marker,
-    timeline: Timeline,
-    (fork, end): (Lsn, Lsn),
-    segment_size: u64,
-) -> String {
+fn describe(rewind: &Rewind<'_>, marker: &Marker, timeline: Timeline, (fork, end): (Lsn, Lsn)) -> String {
     let (data, bytes) = (rewind.instance.data_directory().display(), end.bytes_beyond(fork));
     format!(
         "Why: {}\n\
@@ -146,12 +147,8 @@ fn describe(
          unarchived  WAL before the fork that is not archived yet, until the rewind is done\n\
          config      the node's own files: configuration, keys, logs; config.txt lists them\n\n\
          To see what was written there: pg_waldump -p pg_wal -t {timeline} -s {fork}\n\
-         To get the rows back: recover a base backup from before the fork elsewhere, with \
-         recovery_target_timeline={timeline} and a restore_command that looks in this pg_wal first\n\n\
-         {}",
-        marker.why,
-        marker.node,
-        statistics(rewind, timeline, (fork, end), segment_size)
+         To get the rows back: see \"Getting the rows back\" in pgbaton-rejoin(7)\n\n",
+        marker.why, marker.node,
     )
 }
 
@@ -166,14 +163,9 @@ fn statistics(rewind: &Rewind<'_>, timeline: Timeline, way: (Lsn, Lsn), segment_
         words.iter().any(|word| line.trim_start().starts_with(word))
     };
     let lines: Vec<_> = output.stdout.lines().filter(of_interest).collect();
-    let has_none = output.status.success() && lines.iter().all(|line| !is_commit(line));
+    let has_none = output.status.success() && lines.iter().all(|line| !kept::counts_commits(line));
     let none = if has_none { format!("{NO_COMMIT}\n") } else { String::new() };
     format!("{none}Records beyond the fork (Transaction/COMMIT: transactions; Heap: rows):\n{}", lines.join("\n"))
-}
-
-/// A prepared transaction counts too: its commit may be in another node's WAL.
-fn is_commit(line: &str) -> bool {
-    ["Transaction/COMMIT", "Transaction/PREPARE"].iter().any(|word| line.trim_start().starts_with(word))
 }
 
 /// `... desc: CHECKPOINT_ONLINE redo 0/2000028; tli 1; ...`
