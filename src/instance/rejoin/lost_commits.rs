@@ -17,9 +17,9 @@ use crate::types::{Common, History, LostCommits, Position, Timeline};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The source's catalogs are those of the instance at the fork, unless somebody has changed them since.
-const ALL_WAIT: &str = "select not exists (select from (select split_part(pair, '=', 2) from pg_db_role_setting, \
-    unnest(setconfig) as pair where pair like 'synchronous_commit=%' union all select subsynccommit from pg_subscription \
-    where subenabled) as given (value) where lower(value) not in ('on', 'true', 'yes', '1', 'remote_apply'))";
+const ALL_WAIT: &str = "select not exists (select from pg_db_role_setting, unnest(setconfig) as pair \
+    where pair like 'synchronous_commit=%' \
+    and lower(split_part(pair, '=', 2)) not in ('on', 'true', 'yes', '1', 'remote_apply'))";
 
 /// A stopped instance, and the server that it is about to be rewound to or cloned from.
 pub(super) struct Diverged<'a> {

@@ -104,6 +104,9 @@ fn count(records: &str, since: Lsn) -> Option<Tally> {
     for line in records.lines().filter(|line| line.starts_with("rmgr:")) {
         let record = Record::parse(line)?;
         has_arrived = record.at >= since;
+        // A subscription's catalog may have changed since, so it does not tell whether this one waited.
+        let is_of_subscription = record.manager == "Transaction" && record.description.contains("origin: node");
+        tally.has_one_that_returned |= has_arrived && is_of_subscription;
         match (record.manager, record.kind) {
             ("Standby", "RUNNING_XACTS") => {
                 first_new = first_new.or(Some(word_after(record.description, "nextXid")?.parse().ok()?));
@@ -154,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_has_returned_if_it_no_longer_runs_or_follows_a_restart() {
+    fn a_commit_has_returned_if_it_no_longer_runs_or_follows_a_restart_or_is_a_subscriptions() {
         let (row, commit) = (("Heap", 740, ROW), ("Transaction", 740, COMMIT));
         let waits =
             ("Standby", 0, "RUNNING_XACTS nextXid 742 latestCompletedXid 739 oldestRunningXid 740; 2 xacts: 741 740");
@@ -163,6 +166,9 @@ mod tests {
         let has_returned = |records: &[_]| tally(records, 0).unwrap().has_one_that_returned;
         assert!(!has_returned(&[row, commit, waits, restart]));
         assert!(has_returned(&[row, commit, ended]) && has_returned(&[restart, row, commit]));
+        let applied =
+            ("Transaction", 740, "COMMIT 2027-01-02 10:00:00.000000 UTC; origin: node 1, lsn 0/1573A98, at 2027");
+        assert!(has_returned(&[row, applied]));
     }
 
     #[test]

@@ -7,7 +7,8 @@
 //! | the election at this fork obeyed a record of synchronous commits with a copy on a standby | `sync` was off, the primary committed alone, or somebody promoted a node |
 //! | nothing was overruled since the promotion before that | `accept-loss` has given up commits |
 //! | the instance's `synchronous_standby_names` is not empty | somebody has emptied it |
-//! | no server, role, database or subscription has a `synchronous_commit` below `on` | those commits did not wait |
+//! | no server, role or database has a `synchronous_commit` below `on` | those commits did not wait |
+//! | none of them is a subscription's | its publisher may never send those rows again |
 //! | the WAL shows no commit that stopped waiting, and there are no more commits than connections | a session has lowered `synchronous_commit`, or somebody has started the server |
 //!
 //! This cannot see a session that has lowered `synchronous_commit` for a few commits right before the end.
@@ -19,7 +20,7 @@ use crate::types::{Decision, History, LostCommits, Moment, Position, Promotion};
 pub(crate) struct Tally {
     /// How many were committed or prepared.
     pub commits: u64,
-    /// One of them was no longer running at a later record, or was committed after a restart.
+    /// One of them was no longer running at a later record, was committed after a restart, or is a subscription's.
     pub has_one_that_returned: bool,
 }
 
