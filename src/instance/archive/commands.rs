@@ -83,14 +83,19 @@ pub(super) fn look_up_placeholder(instance: &Instance, name: &str, own: &Path) -
     if number_of(name).is_none() || !is_placeholder(own) {
         return Ok(None);
     }
+    let before = compare(instance, name, own, None)?;
+    let real = compare_newest_history(instance)?;
+    Ok(Some(InArchive::of(before, real, compare(instance, name, own, None)?)))
+}
+
+/// Asks for a file that the archive should have, which shows whether `restore_command` works.
+pub(super) fn compare_newest_history(instance: &Instance) -> io::Result<Comparison> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let is_real = |name: &String| number_of(name).is_some() && !is_placeholder(&pg_wal.join(name));
-    let Some(newest) = file_names(&pg_wal)?.into_iter().filter(is_real).max() else {
-        return Ok(Some(InArchive::Unknown));
-    };
-    let before = compare(instance, name, own, None)?;
-    let real = compare(instance, &newest, &pg_wal.join(&newest), None)?;
-    Ok(Some(InArchive::of(before, real, compare(instance, name, own, None)?)))
+    match file_names(&pg_wal)?.into_iter().filter(is_real).max() {
+        Some(newest) => compare(instance, &newest, &pg_wal.join(&newest), None),
+        None => Ok(Comparison::NotDelivered),
+    }
 }
 
 /// After a switch of WAL, a standby's copy of a segment may end in whatever the file held before. A page has WAL if its

@@ -229,10 +229,14 @@ impl Worker<'_> {
     /// Forgets a file that the archive has accepted, unless it is a segment that cannot be read back.
     fn read_back(&mut self, file: WalFile) -> Result<(), Halt> {
         let why = if file.begin().is_some() { self.verdict(file, false)? } else { None };
-        match why {
-            Some(why) => self.postpone(file, why),
-            None => self.forget(file),
+        let Some(why) = why else { return self.forget(file) };
+        // A command that delivers nothing at all must not hold up the files that other nodes offer.
+        let is_final = why == Kept::NotDelivered && self.unsent.has_had_its_time(&self.name(file));
+        if is_final && !commands::compare_newest_history(self.instance)?.is_delivered() {
+            log::warn!("restore_command delivers nothing, so {} counts as archived unchecked", self.name(file));
+            return self.forget(file);
         }
+        self.postpone(file, why)
     }
 
     fn postpone(&mut self, file: WalFile, why: Kept) -> Result<(), Halt> {

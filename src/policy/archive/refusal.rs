@@ -16,7 +16,7 @@
 //! # A segment that is accepted out of order
 //!
 //! Success proves nothing then: Barman with `--parallel` skips every name that is not above the last one it has sent. So
-//! such a segment is forgotten only when `restore_command` delivers the same WAL, or is not set.
+//! such a segment is forgotten only when `restore_command` delivers the same WAL, is not set, or delivers nothing at all.
 
 use std::collections::BTreeMap;
 
@@ -104,6 +104,11 @@ impl Unsent {
         }
         self.refused.insert(name.to_owned(), why);
         true
+    }
+
+    /// Whether one more look in vain is no longer put down to the archive's delay.
+    pub(crate) fn has_had_its_time(&self, name: &str) -> bool {
+        self.refused.contains_key(name) || self.unconfirmed.get(name).is_some_and(|looks| *looks >= MOST_LOOKS - 1)
     }
 
     pub(crate) fn forget(&mut self, name: &str) {

@@ -406,6 +406,21 @@ fn a_late_segment_that_the_archive_drops_is_kept_and_named() {
     assert!(!warnings(&scene.new).contains("archive"), "{}", warnings(&scene.new));
 }
 
+#[test]
+#[ignore = "long"]
+fn a_restore_command_that_delivers_nothing_keeps_no_late_segment_waiting() {
+    let scene = Scene::new(Setup::WithoutRestoreCommand);
+    let late = scene.late_segments(2);
+    scene.add_setting("restore_command = 'false'");
+    scene.lose_primary();
+    let promotion = Promotion::new(&scene.new, &["srv2"]);
+    promotion.announce(&[&scene.new]);
+    promotion.promote().expect_code(0);
+    let own = scene.new.sql("select pg_walfile_name(pg_switch_wal())");
+    wait_until("the new timeline is archived first", || scene.path(&own).exists());
+    scene.await_whole(&late);
+}
+
 /// The first of two repositories has the files, and the command fails for the second.
 #[test]
 fn what_restore_command_delivers_is_kept_while_archive_command_fails() {
