@@ -1,5 +1,6 @@
 //! A node: namespaces of its own, a private layer over the root image, and a PID 1 that starts the cluster's services.
 
+pub(crate) mod arguments;
 pub(crate) mod boot;
 pub(crate) mod clock;
 pub(crate) mod disk;

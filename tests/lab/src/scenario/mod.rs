@@ -25,6 +25,7 @@ mod installed_by_cargo;
 mod journal;
 mod layouts;
 mod life_of_a_large_database;
+mod life_with_defaults;
 mod links_and_volumes;
 mod moving_in;
 mod moving_in_from_patroni_4;
@@ -844,6 +845,14 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario {
         nodes: Some(readme_from_bare_machines::NODES),
         ..on_bare_machines("installed_by_cargo", installed_by_cargo::installed_by_cargo)
+    },
+    Scenario {
+        version: Version::AtLeast("17"),
+        ..on_these_machines(
+            "life_with_defaults",
+            life_with_defaults::life_with_defaults,
+            readme_from_bare_machines::NODES,
+        )
     },
     Scenario { nodes: Some(setup::FIVE), ..on_bare_machines("nodes_come_and_go", setup::nodes_come_and_go) },
     Scenario {
