@@ -6,8 +6,10 @@
 //! | the subscription's value | verdict |
 //! |---|---|
 //! | waits for a standby's disk | safe |
-//! | `off`, which is the default, and the agent's role may alter it | raise it to `on` |
-//! | any other, which somebody chose; or `off`, and the role may not | warn |
+//! | another than `off`, which is the default: somebody chose it | warn |
+//! | `off`, and the agent's role may not alter it | warn |
+//! | `off`, and commits may wait for a subscriber: if that waits for this server in turn, all commits would hang | warn |
+//! | `off` | raise it to `on` |
 
 use crate::policy::sync::checks::warning_of_commit;
 
@@ -23,9 +25,11 @@ pub(crate) struct Subscription {
     pub(crate) commit: String,
     /// Whether the agent's role has the rights of its owner.
     pub(crate) may_alter: bool,
+    /// The server's commits are known to wait for physical standbys only.
+    pub(crate) waits_for_standbys: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Safe,
     Raise,
@@ -36,7 +40,7 @@ impl Subscription {
     pub(crate) fn verdict(&self) -> Verdict {
         if warning_of_commit(&self.commit, "").is_none() {
             Verdict::Safe
-        } else if self.commit == DEFAULT && self.may_alter {
+        } else if self.commit == DEFAULT && self.may_alter && self.waits_for_standbys {
             Verdict::Raise
         } else {
             Verdict::Warn
@@ -56,12 +60,13 @@ mod tests {
 
     #[test]
     fn only_the_default_is_raised() {
-        let verdicts = |may_alter| {
+        let verdicts = |may_alter, waits_for_standbys| {
             ["off", "on", "remote_apply", "local", "remote_write", "false"].map(|commit| {
-                Subscription { name: "s".into(), database: "d".into(), commit: commit.into(), may_alter }.verdict()
+                let (name, database) = ("s".into(), "d".into());
+                Subscription { name, database, commit: commit.into(), may_alter, waits_for_standbys }.verdict()
             })
         };
-        assert_eq!(verdicts(true), [Raise, Safe, Safe, Warn, Warn, Warn]);
-        assert_eq!(verdicts(false), [Warn, Safe, Safe, Warn, Warn, Warn]);
+        assert_eq!(verdicts(true, true), [Raise, Safe, Safe, Warn, Warn, Warn]);
+        assert_eq!([verdicts(false, true), verdicts(true, false)], [[Warn, Safe, Safe, Warn, Warn, Warn]; 2]);
     }
 }

@@ -17,7 +17,11 @@ const ANY_TO_SEE: &str = "select exists (select from pg_subscription) \
      and has_column_privilege('pg_subscription', 'subsynccommit', 'select') \
      and (current_setting('synchronous_standby_names') <> '' or current_setting('pgbaton.own_standby_names', true) <> '')";
 
+/// The agent's own `synchronous_standby_names` has only nodes. A sender with a logical slot is a subscriber's.
 const ALL: &str = "select subsynccommit as commit, pg_has_role(subowner, 'usage') as may_alter, \
+     current_setting('pgbaton.own_standby_names', true) <> '' or (select bool_and(slot_type is distinct from 'logical') \
+     from pg_stat_replication left join pg_replication_slots on active_pid = pid where sync_priority > 0) \
+     as waits_for_standbys, \
      subname as name, datname as database \
      from pg_subscription join pg_database on pg_database.oid = subdbid order by 4, 3";
 
@@ -65,5 +69,6 @@ fn subscription(row: &Row) -> Option<Subscription> {
         database: row.text("database").unwrap_or("?").to_owned(),
         commit: row.get("commit")?,
         may_alter: row.is_true("may_alter") && row.text("database").is_some(),
+        waits_for_standbys: row.is_true("waits_for_standbys"),
     })
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use crate::support::node::{Node, change_notes};
 use crate::support::processes::{await_titled, signal};
 use crate::support::synchronous::Trio;
+use crate::support::wait_until;
 use nix::sys::signal::Signal;
 
 const VALUES: &str = "select string_agg(subsynccommit, ' ' order by subname collate \"C\") from pg_subscription";
@@ -46,6 +47,31 @@ fn without_synchronous_commits_a_subscription_is_left_alone() {
     subscribe(&trio.srv1, "postgres", "plain", "");
     assert_eq!(trio.monitor().logged("synchronous_commit"), 0);
     assert_eq!(trio.srv1.sql(VALUES), "off");
+}
+
+/// Its worker would wait for its own confirmation.
+#[test]
+fn under_the_administrators_names_it_is_raised_unless_commits_wait_for_a_subscriber() {
+    let mut trio = Trio::new();
+    trio.parameters = vec![("sync", "off")];
+    let primary = &trio.srv1;
+    primary.stop_fast();
+    primary.configure("wal_level = logical\nsynchronous_commit = local");
+    primary.run_as_primary();
+    primary.sql("create publication p");
+    primary.sql("select pg_create_logical_replication_slot('own', 'pgoutput')");
+    let source = format!("host={} port={} user=postgres", primary.sockets.display(), primary.sql("show port"));
+    primary.sql(&format!("create subscription own connection '{source}' publication p with (create_slot = false)"));
+
+    for (names, expected) in [("own, srv2", "off"), ("srv2, srv3", "on")] {
+        primary.sql(&format!("alter system set synchronous_standby_names = '{names}'"));
+        primary.sql("select pg_reload_conf()");
+        let named = "select string_agg(application_name, ', ' order by sync_priority) from pg_stat_replication \
+                     where sync_priority > 0";
+        wait_until(names, || primary.sql(named) == names);
+        trio.monitor();
+        assert_eq!(primary.sql(VALUES), expected);
+    }
 }
 
 #[test]
