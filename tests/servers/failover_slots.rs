@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, major_version};
+use crate::support::wait_until;
 
 const SETTINGS: &str = "select concat_ws(' ', current_setting('hot_standby_feedback'), \
      current_setting('sync_replication_slots'), nullif(current_setting('synchronized_standby_slots'), ''))";
@@ -94,4 +95,22 @@ fn the_administrators_settings_stay() {
     // The agent's line would override this one.
     configure(&nodes[1], "hot_standby_feedback = off");
     monitor_until(&nodes, "the choice", || nodes[1].sql(SETTINGS) == "off off pgbaton_srv1");
+}
+
+#[test]
+fn no_subscriber_waits_for_the_agents_slots_where_standbys_use_others() {
+    if major_version() < 17 {
+        return;
+    }
+    let nodes = publishing(&["srv1", "srv2"]);
+    nodes[0].sql("select pg_create_physical_replication_slot('mine')");
+    nodes[1].sql("alter system set primary_slot_name = mine");
+    nodes[1].sql("select pg_reload_conf()");
+    wait_until("the other slot", || nodes[0].sql("select slot_name from pg_replication_slots where active") == "mine");
+    nodes[0].sql("select pg_create_logical_replication_slot('shop', 'pgoutput', failover => true)");
+
+    // A standby reads the primary's number of failover slots every 5 s.
+    let began = Instant::now();
+    let log = monitor_until(&nodes, "some rounds", || began.elapsed() > Duration::from_secs(8));
+    assert!(nodes.iter().all(|node| node.sql(SETTINGS) == "off off"), "{log}");
 }

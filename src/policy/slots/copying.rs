@@ -8,7 +8,7 @@
 //! | the administrator has switched one of the settings off | none |
 //! | is a standby with copies | as they are: only the server can drop a copy, and only while it copies |
 //! | no node has a failover slot, or its replay is delayed | none |
-//! | could not copy: `primary_conninfo` has no `dbname`, or a standby uses no slot | as they are |
+//! | lacks `synchronized_standby_slots` or a `dbname` in `primary_conninfo`, or is a standby without a slot | as they are |
 //! | any other | one for each setting that the administrator has not set |
 
 /// What `ValidateSlotSyncParams` in slotsync.c asks for, in the order in which they can be switched on.

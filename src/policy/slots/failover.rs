@@ -49,10 +49,17 @@ fn is_pressed(view: &View<'_>) -> bool {
     view.role == Role::Primary && view.volume.is_some() && !has_space(view)
 }
 
-/// Whether a list that the agent has not taken over names its slots. The administrator has then chosen the standbys, and
-/// the agent would weaken that by leaving out one that is away.
-pub(crate) fn is_kept_by_hand(named: &BTreeSet<String>) -> bool {
-    named.iter().any(|name| SlotName::recognized(name).is_some())
+/// Whether the agent begins to keep the list.
+///
+/// If that names its slots already, the administrator has chosen the standbys, and the agent would weaken that by leaving
+/// out one that is away. And where standbys stream through other slots, subscribers would wait for the agent's in vain.
+pub(crate) fn takes_over(view: &View<'_>, primary_slot_name: &str) -> bool {
+    let is_kept_by_hand = view.named.iter().any(|name| SlotName::recognized(name).is_some());
+    let are_slots_in_use = match view.role {
+        Role::Primary => own_slots(view.slots).iter().any(|it| it.slot.user.is_some()),
+        Role::Standby => SlotName::recognized(primary_slot_name).is_some(),
+    };
+    are_slots_in_use && !is_kept_by_hand
 }
 
 /// What is left of the list when the agent gives it back.

@@ -7,18 +7,12 @@ use crate::instance::SqlError;
 use crate::instance::peer::{Route, SQL};
 use crate::instance::server::{failover_slots, slot_copying, upstream};
 use crate::policy::slots::copying::{self, Need, SETTINGS, Step};
-use crate::policy::slots::failover::is_kept_by_hand;
 use crate::types::Role;
 
 const SET: &str = "set synchronized_standby_slots";
 const REPLACE: &str = "replace the failover slots that this node had as the primary";
 const COPY: &str = "have this node copy the failover slots";
 const CONFIGURE: &str = "change hot_standby_feedback and sync_replication_slots";
-
-/// Whether the list is not the administrator's own work, and the agent's role may change it.
-pub(super) fn may_take_list_over(keeper: &Keeper<'_>) -> Result<bool, SqlError> {
-    Ok(!is_kept_by_hand(&keeper.facts.named) && failover_slots::may_set_list(keeper.session, keeper.deadline)?)
-}
 
 /// Switches on what a standby needs to copy failover slots, or takes that back.
 pub(super) fn keep_copying(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Result<(), SqlError> {
@@ -50,8 +44,12 @@ fn tell(keeper: &mut Keeper<'_>, name: &str, step: Step) {
     }
 }
 
-/// A standby that is told to copy, and cannot, fills the server's log.
+/// A standby that is told to copy, and cannot, fills the server's log. Without a list, a subscriber that is ahead would go
+/// on with the copy and skip rows, which is worse than to miss its slot.
 fn ability(keeper: &mut Keeper<'_>, role: Role) -> Result<Need, SqlError> {
+    if !keeper.facts.names_are_kept && keeper.facts.named.is_empty() {
+        return Ok(Need::Unable);
+    }
     let conninfo = upstream::read(keeper.session, keeper.deadline)?.and_then(|upstream| upstream.conninfo.ok());
     if conninfo.is_none_or(|conninfo| conninfo.get("dbname").is_none()) {
         if role == Role::Standby {
@@ -69,7 +67,10 @@ pub(super) fn keep_list(keeper: &mut Keeper<'_>, wanted: &BTreeSet<String>, is_k
         return Ok(());
     }
     match failover_slots::wait_for(keeper.session, wanted, is_kept, keeper.deadline) {
-        Ok(()) => log::info!("{SET} to '{}'", Vec::from_iter(wanted.iter().cloned()).join(", ")),
+        Ok(()) => {
+            log::info!("{SET} to '{}'", Vec::from_iter(wanted.iter().cloned()).join(", "));
+            keeper.facts.names_are_kept = is_kept;
+        }
         Err(SqlError::Refused(words)) => {
             note_failure(
                 &mut keeper.notes,

@@ -9,10 +9,10 @@ use super::{copies, failover, orders, senders};
 use crate::agent::context::Context;
 use crate::agent::notes::Timer;
 use crate::cluster::wal_retention;
-use crate::instance::server::slots;
+use crate::instance::server::{failover_slots, slots};
 use crate::instance::{Session, SqlError};
 use crate::policy::archive::retention::{hold_back, may_idle_out};
-use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers};
+use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers, takes_over};
 use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
 use crate::policy::slots::primary_slot;
@@ -132,7 +132,8 @@ fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_on: bool, used: boo
     }
     let is_wanted = is_on && used && copies::any_exist(keeper);
     // The list comes first, so that a standby with a usable copy always has one for its promotion.
-    if keeper.facts.names_are_kept || (is_wanted && failover::may_take_list_over(keeper)?) {
+    let begins = is_wanted && takes_over(&view(keeper, role), &keeper.facts.primary_slot_name);
+    if keeper.facts.names_are_kept || (begins && failover_slots::may_set_list(keeper.session, keeper.deadline)?) {
         keep_awaited(keeper, role, is_wanted)?;
     }
     if is_wanted && keeper.facts.streaming && keeper.facts.logical.has_failover_slot {
