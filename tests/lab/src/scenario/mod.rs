@@ -256,6 +256,7 @@ const SHORT: &[&str] = &[
     "readme_from_bare_machines",
     "two_nodes_from_creation_to_three",
     "moving_in_of_plain_servers",
+    "life_with_defaults",
 ];
 
 /// These repeat another scenario many times, or with other seeds. They run with the campaigns, or by name.
