@@ -44,8 +44,8 @@ fn tell(keeper: &mut Keeper<'_>, name: &str, step: Step) {
     }
 }
 
-/// A standby that is told to copy, and cannot, fills the server's log. Without a list, a subscriber that is ahead would go
-/// on with the copy and skip rows, which is worse than to miss its slot.
+/// A standby that is told to copy, and cannot, fills the server's log. Without a list, a subscriber that is ahead would
+/// go on with the copy and skip rows, which is worse than to miss its slot.
 fn ability(keeper: &mut Keeper<'_>, role: Role) -> Result<Need, SqlError> {
     if !keeper.facts.names_are_kept && keeper.facts.named.is_empty() {
         return Ok(Need::Unable);
