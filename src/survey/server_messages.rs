@@ -166,6 +166,22 @@ mod tests {
     }
 
     #[test]
+    fn labels_and_messages_are_known_in_a_translation() {
+        let french = [
+            ("ERROR", "ERREUR"),
+            ("STATEMENT:  ", "INSTRUCTION :  "),
+            ("selected new timeline ID: %u", "identifiant d'un timeline nouvellement sélectionné : %u"),
+            ("invalid input syntax for type %s", "syntaxe en entrée invalide pour le type %s"),
+        ];
+        let known = Known::new(&french.map(|(english, it)| (english.to_owned(), it.to_owned())));
+        let mut filter = Filter::new(&known, Format::Text);
+        let own = "LOG:  identifiant d'un timeline nouvellement sélectionné : 2";
+        let clients = "ERREUR:  syntaxe en entrée invalide pour le type hush\nINSTRUCTION :  'LOG:  redo done at hush'";
+        let shown = [filter.take(clients), filter.take(own), filter.finish()].concat();
+        assert_eq!(shown, ["ERROR:  ********", own]);
+    }
+
+    #[test]
     fn no_piece_of_a_message_in_syslog_passes_for_another() {
         let shown = filtered(
             Format::Syslog,
