@@ -58,8 +58,8 @@ fn assert_only_own_messages(node: &Node, settings: &str, own: &str) {
     node.configure(&format!("{LOG_EVERYTHING}\n{settings}"));
     node.call("start").run().expect_code(0);
     be_a_client(node);
-    let monitor = node.call("monitor").meta("interval", "10000").run();
-    assert!(!monitor.stderr.contains("hush"), "{monitor:#?}");
+    let monitor = node.call("monitor").meta("interval", "10000").command().output().unwrap();
+    assert!(!String::from_utf8_lossy(&monitor.stderr).contains("hush"), "{monitor:#?}");
     let shown = report(node, &[]);
     assert!(!shown.contains("hush") && shown.contains(own), "{settings}: {shown}");
     assert!(report(node, &["--full-server-log"]).contains("hush"));
