@@ -16,6 +16,9 @@ use crate::policy::sync::checks::warning_of_commit;
 /// What `CREATE SUBSCRIPTION` stores without the option. With it, the catalog has the value as it was spelled.
 pub(crate) const DEFAULT: &str = "off";
 
+/// The cure for a subscription that has lost rows which were confirmed to its publisher.
+pub(crate) const RENEWAL: &str = "drop it, empty its tables, and create it anew";
+
 /// A subscription, in whichever database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Subscription {

@@ -34,6 +34,7 @@ mod server_messages;
 pub(crate) mod site;
 pub mod snapshot;
 pub(crate) mod standby_health;
+pub(crate) mod subscriptions;
 pub mod sync;
 pub mod timeline;
 mod unlogged;

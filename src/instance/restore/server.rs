@@ -14,6 +14,7 @@ use crate::instance::wal::{history_files, timelines};
 use crate::instance::{Instance, Session};
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::restore::{Target, in_label, is_on_history, start_of, with_old_wal};
+use crate::policy::subscriptions::RENEWAL;
 use crate::sys::server_log::{self, EndOfRecovery};
 use crate::sys::{Deadline, Pace, Program, calendar, interruptions};
 use crate::types::{Failure, History, Record, State, SystemId, Timeline, quoted};
@@ -291,9 +292,7 @@ impl Server<'_> {
             };
             let which = format!("the subscription {name} of the database {database}");
             disable().map_err(|why| Failure::generic(format!("{why}; disable {which} yourself, and repeat")))?;
-            (self.say)(&format!(
-                "disabled {which}, which would skip the rows since the target; see pgbaton-backups(7)"
-            ));
+            (self.say)(&format!("disabled {which}; enabled, it would skip the rows since the target, so {RENEWAL}"));
         }
         Ok(())
     }

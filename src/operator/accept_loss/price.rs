@@ -12,6 +12,7 @@ use crate::policy::overview::loss::{Beyond, Loss, Survival};
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::overview::unreachable::awaited_source;
 use crate::survey::overview::ask;
+use crate::survey::subscriptions::warnings_of_loss;
 use crate::types::{NodeName, Rejoin, Stored, SyncMode, listed, size};
 
 pub(super) struct Price<'a> {
@@ -20,6 +21,7 @@ pub(super) struct Price<'a> {
     loss: &'a Loss,
     promoted: &'a NodeName,
     last_commit: LastCommit,
+    of_subscriptions: Vec<String>,
 }
 
 /// The last commit that survives. Times are UTC, by the clock of the primary that made it.
@@ -34,7 +36,11 @@ enum LastCommit {
 
 impl<'a> Price<'a> {
     pub(super) fn of(context: &'a Context, facts: &'a Facts, loss: &'a Loss, promoted: &'a NodeName) -> Self {
-        Price { context, facts, loss, promoted, last_commit: last_commit(context, facts, loss) }
+        let of_subscriptions = match loss.covered_by {
+            Some(_) => Vec::new(),
+            None => warnings_of_loss(&facts.overview, &loss.source, context.options.deadline(3)),
+        };
+        Price { context, facts, loss, promoted, last_commit: last_commit(context, facts, loss), of_subscriptions }
     }
 
     pub(super) fn print(&self) {
@@ -226,7 +232,7 @@ impl<'a> Price<'a> {
 
     fn warnings(&self) -> Vec<String> {
         let (overview, parameters) = (&self.loss.afterwards.0, &self.facts.parameters);
-        let mut warnings = Vec::new();
+        let mut warnings = self.of_subscriptions.clone();
         for overruling in self.loss.overrulings() {
             if let Overruling::Stop(node, _) = overruling {
                 warnings.push(format!(

@@ -15,6 +15,7 @@ use crate::policy::site::adoption::{Identity, Known};
 use crate::policy::site::facts::last_heard;
 use crate::survey::overview::ask;
 use crate::survey::site::missing_hba_rules;
+use crate::survey::subscriptions::warnings_of_loss;
 use crate::types::{History, NodeName, Position, Role, listed, size, span};
 
 /// An activation that nothing speaks against.
@@ -163,7 +164,8 @@ impl Activation {
             (!self.absent.is_empty())
                 .then(|| format!("absent here, perhaps with more WAL: {}", listed(&self.absent, ", "))),
         ];
-        (missing, lines.into_iter().flatten().collect())
+        let of_subscriptions = warnings_of_loss(overview, &self.best, context.options.deadline(3));
+        (missing, lines.into_iter().flatten().chain(of_subscriptions).collect())
     }
 }
 
