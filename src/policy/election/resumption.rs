@@ -10,6 +10,7 @@
 //! | the election allows the promotion, and | the server |
 //! |---|---|
 //! | the record names another node, database or timeline | is started as a standby, and promoted |
+//! | the timeline is on record with more WAL, as after this node was restored from a snapshot | the same: that WAL may be archived |
 //! | a node is away | the same |
 //! | a node was left out, or has WAL that this one lacks | the same |
 //! | otherwise | resumes |
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use super::durable::Durable;
 use super::rules::{Ground, Grounds};
-use crate::types::{NodeName, Record, Score, SystemId, Timeline, Vote};
+use crate::types::{NodeName, Position, Record, Score, SystemId, Timeline, Vote};
 
 /// How long the server stays down at most. Meanwhile it serves neither reads nor WAL.
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(120);
@@ -34,6 +35,8 @@ pub(crate) const ATTEMPTS: u32 = 2;
 pub enum Obstacle {
     /// The record names another node, database or timeline, or there is none.
     NotLastPrimary,
+    /// The timeline has gone on beyond the end of this node's WAL, up to here at least.
+    WentFurther(Position),
     /// This node is not in the cluster.
     Away(NodeName),
     /// This node has not shown that all of its WAL is the candidate's too.
@@ -44,6 +47,7 @@ impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Obstacle::NotLastPrimary => f.write_str("this node is not on record as the last primary"),
+            Obstacle::WentFurther(at) => write!(f, "the cluster has had WAL up to {at}, which this node lacks"),
             Obstacle::Away(node) => write!(f, "{node} is away, and may have been promoted meanwhile"),
             Obstacle::MayHaveMore(node) => write!(f, "{node} may have WAL that this node lacks"),
         }
@@ -67,6 +71,12 @@ pub fn obstacle(
 ) -> Option<Obstacle> {
     if !is_last_primary(own, system, grounds.ours.timeline, durable.record.as_ref()) {
         return Some(Obstacle::NotLastPrimary);
+    }
+    // The election disregards the candidate's own final position, and those that were given up.
+    let recorded = durable.final_positions.iter().filter(|(.., of)| durable.is_of_this(*of, Some(system)));
+    let furthest = recorded.map(|(_, at, _)| *at).chain(durable.given_up.values().copied()).max();
+    if let Some(at) = furthest.filter(|at| *at > grounds.ours) {
+        return Some(Obstacle::WentFurther(at));
     }
     // Remote and guest nodes may be many, and most have no instance.
     let remote = durable.remote.iter().filter(|it| durable.has_final_position(it) || durable.lacks.contains_key(it));
@@ -99,7 +109,7 @@ pub fn score(now: Option<Score>) -> Option<Score> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{History, Lsn, Position};
+    use crate::types::{History, Lsn};
 
     const SYSTEM: SystemId = SystemId(7);
     const OURS: Position = Position { timeline: Timeline(1), end: Lsn(500) };
@@ -137,6 +147,17 @@ mod tests {
         for ground in [Ground::LeftOut(Vote::Silent), Ground::Unacknowledged(OURS), Ground::Voted(Vote::Fork(OURS))] {
             assert_eq!(found(ground, &records(), &["a", "b", "c"]), Some(Obstacle::MayHaveMore(node("c"))));
         }
+    }
+
+    #[test]
+    fn an_older_copy_does_not_write_the_same_wal_again() {
+        let (later, all) = (Position { end: Lsn(900), ..OURS }, ["a", "b", "c"]);
+        let own = Durable { final_positions: vec![(node("a"), later, Some(SYSTEM))], ..records() };
+        assert_eq!(found(Ground::Voted(Vote::Void), &own, &all), Some(Obstacle::WentFurther(later)));
+        let given_up = Durable { given_up: [(node("c"), later)].into(), ..records() };
+        assert_eq!(found(Ground::Absent, &given_up, &all), Some(Obstacle::WentFurther(later)));
+        let of_another = Durable { final_positions: vec![(node("c"), later, Some(SystemId(8)))], ..records() };
+        assert_eq!(found(Ground::Absent, &of_another, &all), None);
     }
 
     #[test]

@@ -87,6 +87,20 @@ fn with_a_node_away_it_is_promoted_to_a_new_timeline() {
     assert_eq!([trio.srv1.sql(ROWS), trio.srv1.sql(TIMELINE)], ["0", "2"]);
 }
 
+/// As if a snapshot had been put back on all nodes.
+#[test]
+fn a_copy_with_less_wal_than_is_on_record_is_promoted_to_a_new_timeline() {
+    let trio = stopped(&[]);
+    let recorded = trio.cluster.attributes.permanent("srv1", "left");
+    let later = recorded.replacen("0/", "1/", 1);
+    assert_ne!(later, recorded);
+    trio.cluster.attributes.set_permanent("srv1", "left", &later);
+    start(&trio, &all(&trio));
+    let answer = trio.promote(&all(&trio)).expect_code(0);
+    assert_eq!(answer.logged("the cluster has had WAL up to 1/"), 1, "{answer:#?}");
+    assert_eq!(trio.srv1.sql(TIMELINE), "2");
+}
+
 #[test]
 fn it_is_not_started_beside_another_primary() {
     let trio = stopped(&[]);

@@ -69,9 +69,8 @@ pub(crate) fn note(cx: &Context, Conclusion { reserved, is_decided, resumed }: C
         if is_decided || was_reloaded || resumed.is_some() {
             notes.election.forget();
         }
-        // No new timeline ends that doubt.
         if resumed.is_some() {
-            notes.presence.doubted_timeline = None;
+            notes.presence.forget_doubt();
         }
         notes.election.reserved_timeline = reserved.map(|timeline| timeline.0);
     });

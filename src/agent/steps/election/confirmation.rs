@@ -205,6 +205,7 @@ pub(crate) fn confirm_resumption(cx: &Context, system: SystemId) -> Result<Resum
                 secure_commits(cx, round, grounds, None)?;
                 let elected = note_victory(cx, round, grounds.ours, SyncSetting::InEffect);
                 ballots::discard(cx.cluster(), &elected.voters, cx.deadline())?;
+                cx.notes.change(|notes| notes.presence.forget_doubt());
                 return Ok(Resumption::Confirmed);
             }
             Step::Fetch { .. } | Step::AwaitReplay => return Ok(Resumption::Impossible(words)),

@@ -105,6 +105,11 @@ impl PresenceNotes {
         self.established
     }
 
+    /// For when the last primary resumes: no new timeline lets this node doubt itself again.
+    pub(super) fn forget_doubt(&mut self) {
+        self.doubted_timeline = None;
+    }
+
     pub(crate) fn forget_on(&mut self, event: Event) {
         // Before a probe, this node may have been out of the cluster while its instance kept running.
         if matches!(event, Event::Probe | Event::Start | Event::AttributesLost) {
