@@ -10,7 +10,7 @@ use crate::agent::steps::server::takeover::{self, Check};
 use crate::agent::steps::server::{startup, unlogged};
 use crate::instance::files::{control, signal_file};
 use crate::instance::process::{processes, progress};
-use crate::types::Failure;
+use crate::types::{Failure, Timeline};
 
 /// Returns whether the server takes writes. If not, it is still to be started as a standby and promoted.
 ///
@@ -48,7 +48,8 @@ pub(crate) fn resume(cx: &Context) -> Result<bool, Failure> {
     configuration::note_started(cx);
     cx.notes.change(|notes| {
         notes.origin.promoted_server = progress::postmaster_identity(cx.instance());
-        notes.history.promoted_at_ms = now_ms();
+        // Any later timeline has the entry of the promotion that began it.
+        notes.history.promoted_at_ms = now_ms().filter(|_| control.timeline == Timeline(1));
         notes.forget_on(Event::Promoted);
     });
     log::info!("the server accepts writes again on timeline {}, and has kept its unlogged tables", control.timeline);
