@@ -244,12 +244,16 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__convert)
-            opts="-r -h --resource --json --color --timeout --cib --debug --help"
+            opts="-r -h --sync --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --sync)
+                    COMPREPLY=($(compgen -W "off on strict" -- "${cur}"))
+                    return 0
+                    ;;
                 --resource)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -402,13 +406,17 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__drill)
-            opts="-y -r -h --failover --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --failover --wait --dry-run --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --ignore)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -916,7 +924,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__prepare)
-            opts="-y -r -h --address --no-address --from --port --waldir --network --role --name --clone-max-rate --clone-compression --clone-command --tls-cert --tls-key --tls-ca --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --address --no-address --from --port --waldir --network --role --name --clone-max-rate --clone-compression --clone-command --tls-cert --tls-key --tls-ca --plain-text --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1246,7 +1254,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__report)
-            opts="-o -r -h --since --until --output --no-server-log --print --resource --json --color --timeout --cib --debug --help"
+            opts="-o -r -h --since --until --output --full-server-log --no-server-log --print --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1400,12 +1408,16 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__resume)
-            opts="-y -r -h --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --yes --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --ignore)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --resource)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0

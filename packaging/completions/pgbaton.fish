@@ -47,7 +47,7 @@ complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "restore" -d 'Take t
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "kept" -d 'List, show or remove what rewinds, clones and upgrades have kept aside'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "settings" -d 'Show or change PostgreSQL\'s settings on all nodes'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "hba" -d 'Show or change pg_hba.conf on all nodes'
-complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "restart" -d 'Restart servers one by one, the primary by a switchover'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "restart" -d 'Restart servers one by one, the primary by a switchover if that loses nothing'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "abandon" -d 'Abandon an unfinished rewind or clone; destroys nothing'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "health" -d 'Tell a load balancer or a script whether this node\'s server should get clients'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "metrics" -d 'Print this node\'s metrics for Prometheus'
@@ -182,6 +182,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s y -l yes -d 'D
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -353,6 +354,9 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l cib -d 'Read
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l sync -d 'Synchronous commits [default: on, or off beside your own synchronous_standby_names]' -r -f -a "off\t''
+on\t''
+strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -367,7 +371,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog-timeout -d 'Its seconds, for slow storage [default: 5, or 35 with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which breaks a tie' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits' -r -f -a "off\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits [default: on, or strict if the server\'s commits are]' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d 'Make this one of two sites; the other has this address' -r
@@ -384,7 +388,7 @@ always\t''
 never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l empty-unlogged -d 'Accept that unlogged tables lose their rows'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l empty-unlogged -d 'Accept that unlogged tables lose their rows; sets unlogged=discard'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l json -d 'Print one JSON object'
@@ -426,6 +430,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l no-address -d 'Instead of --address: clients name all nodes, as in a cloud'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l plain-text -d 'Make no certificate, and accept a primary without TLS or channel binding'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l json -d 'Print one JSON object'
@@ -503,6 +508,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l json -d 'Prin
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l wait -d 'How long to wait for the node\'s return' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l ignore -d 'Go on despite this finding; history records it' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -559,7 +565,8 @@ always\t''
 never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l no-server-log -d 'Leave out PostgreSQL\'s log, which may quote rows'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l full-server-log -d 'Include all of PostgreSQL\'s log, which may quote rows and queries'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l no-server-log -d 'Leave out PostgreSQL\'s log altogether'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l print -d 'Print all parts as text, and write no archive'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
