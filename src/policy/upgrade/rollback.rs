@@ -35,7 +35,7 @@ pub(crate) struct WayBack {
     pub(crate) final_position: Option<String>,
     pub(crate) claim: Option<String>,
     /// The new version has got unlogged tables to keep. So it may take writes on its first timeline, without a promotion.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_unlogged: bool,
     /// It tells a node that returns later that the old paths are meant, and not those of an outdated CIB.
     pub(crate) is_rolled_back: bool,
