@@ -32,15 +32,17 @@ enum Recovery {
     StoppedForRestart,
 }
 
-/// Makes this standby the primary. Starts the server if it is down and waits for its recovery, then has the
-/// election confirmed and promotes. A hanging archive causes a restart without it; a stuck server fails the action
-/// early if another node can take over. An existing primary is accepted only if the agent promoted it. A last primary that
-/// has stayed down for its unlogged tables is started as a primary instead, if the election allows that.
+/// A last primary that has stayed down for its unlogged tables is started as a primary, if the election allows that.
+/// Any other instance is promoted.
 pub(crate) fn run(cx: &Context) -> Outcome {
     let has_resumed = resumption::resume(cx).inspect_err(|_| poll::stop_waiting_for_new_votes(cx))?;
-    if has_resumed {
-        return Ok(ExitCode::Success);
-    }
+    if has_resumed { Ok(ExitCode::Success) } else { start_and_promote(cx) }
+}
+
+/// Makes this standby the primary. Starts the server if it is down and waits for its recovery, then has the
+/// election confirmed and promotes. A hanging archive causes a restart without it; a stuck server fails the action
+/// early if another node can take over. An existing primary is accepted only if the agent promoted it.
+fn start_and_promote(cx: &Context) -> Outcome {
     cx.notes.change(|notes| notes.transition.cancel_deferred_start());
     let mut launched = relaunch::as_noted(cx);
     let mut pace = Pace::up_to(Duration::from_millis(25));

@@ -12,6 +12,7 @@ use crate::instance::files::shared_settings;
 use crate::instance::process::processes;
 use crate::policy::change::cure::Cure;
 use crate::policy::change::pending::Effect;
+use crate::policy::overview::commits;
 use crate::policy::overview::facts::Source;
 use crate::survey::overview;
 use crate::types::{NodeName, SharedSettings, SyncMode, excerpt, quoted};
@@ -223,7 +224,7 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
         // The command that stored them may have been killed before the nodes answered.
         return Ok(show_nodes(context, wanted, &await_effects(context, wanted)?));
     }
-    let has_sync = context.glance()?.sync() != Ok(SyncMode::Off);
+    let has_sync = commits::mode(&context.glance()?) != Ok(SyncMode::Off);
     // A weak value from before sync was switched on must not stand in the way of other settings.
     if has_sync && wanted.weaken_commits() && !before.as_ref().is_ok_and(SharedSettings::weaken_commits) {
         return Err(Exit::Refused.because(

@@ -12,6 +12,7 @@ use super::instance_state::Activity;
 use super::overview::definition::DRILLED;
 use super::overview::facts::Overview;
 use super::overview::pacemaker::{Member, Presence};
+use crate::policy::overview::commits;
 use crate::types::{NodeName, Score, SyncMode};
 
 /// How long after its fencing a node may still answer. By then Corosync has also missed any node that was hit instead.
@@ -123,7 +124,7 @@ pub(crate) fn risks_of_failover(overview: &Overview, member: &Member) -> Vec<&'s
     if overview.leader() != Some(member) {
         return risks;
     }
-    if overview.sync() == Ok(SyncMode::Off) {
+    if commits::mode(overview) == Ok(SyncMode::Off) {
         risks.push("with sync=off, the failover can lose acknowledged commits");
     }
     if !member.attributes.contains_key(DRILLED) {

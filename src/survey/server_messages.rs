@@ -4,8 +4,7 @@
 use std::path::Path;
 
 use crate::policy::log_time::stamp_in;
-use crate::policy::secrets::HIDDEN;
-use crate::policy::server_messages::{Known, Label, Message, is_of_known_program};
+use crate::policy::server_messages::{Known, Label, Message, is_of_known_program, or_hidden};
 use crate::sys::server_log::formats::{self, Record, without_sqlstate};
 
 /// A line is read in one format only, because an application's text may look like another.
@@ -114,7 +113,7 @@ impl<'a> Filter<'a> {
         let text = self.known.shown(&message);
         let hidden = text.is_none().then_some(message.level);
         if hidden.is_none() || hidden != self.hidden {
-            self.shown.push(format!("{head}{}:  {}", message.level, text.as_deref().unwrap_or(HIDDEN)));
+            self.shown.push(format!("{head}{}:  {}", message.level, or_hidden(text.as_deref())));
         }
         self.hidden = hidden;
     }

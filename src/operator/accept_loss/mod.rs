@@ -16,6 +16,7 @@ use crate::policy::election::overruling::Overruling;
 use crate::policy::election::scores::Scores;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::gate::{self, Operation};
+use crate::policy::overview::commits;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::forecast::Election;
 use crate::policy::overview::loss::{Loss, Survival};
@@ -271,7 +272,7 @@ fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
             None if now.is_silent(&leader.name) => format!("{} to answer", leader.name),
             None if now.commits_wait(leader) => {
                 // With `sync=on`, the agent lets the commits go on by itself.
-                let needs_standby = now.sync() != Ok(SyncMode::On);
+                let needs_standby = commits::mode(&now) != Ok(SyncMode::On);
                 is_in_vain = needs_standby && context.findings(&now).leave_alone(&now, &leader.name);
                 let outlook = if is_in_vain { ", and none will come by itself" } else { "" };
                 format!("a standby, without which commits wait{outlook}")

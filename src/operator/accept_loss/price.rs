@@ -8,6 +8,7 @@ use crate::operator::output::Tone;
 use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::Finding;
+use crate::policy::overview::commits;
 use crate::policy::overview::loss::{Beyond, Loss, Survival};
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::overview::unreachable::awaited_source;
@@ -249,7 +250,9 @@ impl<'a> Price<'a> {
             ));
         }
         let running = overview.status.members.iter().filter(|member| member.role.is_some()).count();
-        if overview.sync() == Ok(SyncMode::Strict) && parameters.sync_standbys().is_ok_and(|needed| running <= needed) {
+        if commits::mode(overview) == Ok(SyncMode::Strict)
+            && parameters.sync_standbys().is_ok_and(|needed| running <= needed)
+        {
             warnings
                 .push("under sync=strict, commits will wait for another standby; start one, or set sync=on".to_owned());
         }

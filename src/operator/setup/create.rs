@@ -101,15 +101,8 @@ struct Plan<'a> {
 
 pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let resource = options.named_resource().unwrap_or_else(|| "pgsql".to_owned());
-    if plain_name(&resource).is_err() || !resource.starts_with(|c: char| c.is_ascii_alphabetic()) {
-        return Err(Exit::Usage.because("the name of a resource begins with a letter, and is as plain as a host name"));
-    }
     let (options, nodes) = (&Options { resource: Some(resource.clone()), ..options.clone() }, &arguments.nodes);
-    if let Some(node) =
-        nodes.iter().find(|node| nodes.iter().filter(|it| it.as_str().eq_ignore_ascii_case(node.as_str())).count() > 1)
-    {
-        return Err(Exit::Usage.because(format!("{node} is named twice")));
-    }
+    check_names(&resource, nodes)?;
     Runner::command(options, Reach::Cluster, arguments.consent, "create", |runner| {
         let first = &First::find(arguments, &resource)?;
         if !nodes.contains(&first.name) {
@@ -169,6 +162,17 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         }
         Ok(format!("The cluster runs, and clients connect to {hosts}. {NEXT}"))
     })
+}
+
+fn check_names(resource: &str, nodes: &[NodeName]) -> Result<(), Error> {
+    if plain_name(resource).is_err() || !resource.starts_with(|c: char| c.is_ascii_alphabetic()) {
+        return Err(Exit::Usage.because("the name of a resource begins with a letter, and is as plain as a host name"));
+    }
+    let times = |node: &NodeName| nodes.iter().filter(|it| it.as_str().eq_ignore_ascii_case(node.as_str())).count();
+    match nodes.iter().find(|node| times(node) > 1) {
+        Some(node) => Err(Exit::Usage.because(format!("{node} is named twice"))),
+        None => Ok(()),
+    }
 }
 
 impl First {

@@ -8,7 +8,7 @@ use super::duties::{self, Duties};
 use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
-use super::server::{NODE_FILE, Server};
+use super::server::{NODE_FILE, Server, restart_around, silent_psql};
 use super::tls::{self, Certificate, Identity};
 use super::units;
 use crate::instance::files::control;
@@ -108,17 +108,22 @@ pub(super) fn prepare(
             &encryption.added_to(&conninfo),
         )?;
         add_settings(runner, server, &duties.settings(server)?)?;
-        if adds_checksums {
-            let enable = server.call("pg_checksums").args(["--enable", "-D"]).arg(&server.paths.data);
-            server.restart_around(runner, "enable data checksums", enable)?;
-        } else if at_start.is_empty() {
-            runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?;
-        } else {
-            restart(runner, server)?;
-        }
+        put_into_effect(runner, server, adds_checksums, !at_start.is_empty())?;
         create_role(runner, server, wish, found.has_role)
     })?;
     Ok(encryption)
+}
+
+/// Has the server read its new files, with as little as that takes.
+fn put_into_effect(runner: &Runner, server: &Server, adds_checksums: bool, needs_restart: bool) -> Result<(), Error> {
+    if adds_checksums {
+        let enable = server.call("pg_checksums").args(["--enable", "-D"]).arg(&server.paths.data);
+        restart_around(server, runner, "enable data checksums", enable)
+    } else if needs_restart {
+        restart(runner, server)
+    } else {
+        runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))
+    }
 }
 
 /// `at_start` are the settings for which its clients would lose their connections.
@@ -268,7 +273,7 @@ fn create_role(runner: &Runner, server: &Server, wish: &Wish<'_>, exists: bool) 
     }
     // The server gets only the verifier. That too would let its reader pose as the server, or guess the password.
     let set = ["-c", "SET password_encryption = 'scram-sha-256'", "-c", &format!(r"\password {}", wish.role)];
-    let set = server.silent_psql().args(set).secret_input(Some(wish.password), |it| format!("{it}\n{it}\n"));
+    let set = silent_psql(server).args(set).secret_input(Some(wish.password), |it| format!("{it}\n{it}\n"));
     runner.run("set the password of the replication role", set)?;
     server.store_password(runner, server.socket().1, wish.role, wish.password)
 }
@@ -358,7 +363,7 @@ pub(super) fn configure(
     let own = (values.get(CONNINFO) != Some(&conninfo)).then_some((CONNINFO, conninfo));
     for (name, value) in lacking(&values, certificate).into_iter().chain(own) {
         let statement = |value: &str| format!("ALTER SYSTEM SET {name} = {};\n", quoted(value));
-        let alter = server.silent_psql().args(["-f", "-"]);
+        let alter = silent_psql(server).args(["-f", "-"]);
         let alter = if name == CONNINFO {
             alter.secret_input(Some(&value), statement)
         } else {

@@ -12,7 +12,7 @@ use super::first;
 use super::machine::Machine;
 use super::manager::Manager;
 use super::runner::{Runner, soon};
-use super::server::Server;
+use super::server::{Server, silent_psql};
 use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::{self, Certificate, Identity};
 use super::units;
@@ -286,7 +286,7 @@ impl Adoption<'_> {
             };
             runner.run(
                 "let it stream as before",
-                server.silent_psql().args(["-f", "-"]).secret_input(Some(&before.conninfo), back),
+                silent_psql(server).args(["-f", "-"]).secret_input(Some(&before.conninfo), back),
             )?;
             runner.run(&format!("drop the slot {slot}"), source.psql().input(&dropping(&slots)))?;
             return Err(Exit::Attention.because(error.message));

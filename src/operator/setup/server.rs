@@ -172,11 +172,6 @@ impl Server {
         self.call("psql").args(psql::options(Format::Values)).args(self.psql_arguments())
     }
 
-    /// For statements with a password or its verifier, which the server must not log.
-    pub(super) fn silent_psql(&self) -> Call {
-        self.psql().args(SILENCE.iter().flat_map(|statement| ["-c", statement]))
-    }
-
     pub(super) fn query(&self, sql: &str) -> Result<String, Error> {
         self.query_in("postgres", sql)
     }
@@ -220,18 +215,6 @@ impl Server {
         runner.run("restart the server", by_systemd.unwrap_or_else(|| self.pg_ctl("restart")))?;
         self.await_connections(runner);
         Ok(())
-    }
-
-    /// Restarts it, and has a program work on its files meanwhile.
-    pub(super) fn restart_around(&self, runner: &Runner, title: &str, call: Call) -> Result<(), Error> {
-        let unit = self.own_service();
-        let by_systemd = |verb: &str| unit.as_ref().map(|unit| Call::of("systemctl").args([verb, unit]));
-        let start = by_systemd("start").unwrap_or_else(|| self.pg_ctl("start"));
-        runner.run("stop the server", by_systemd("stop").unwrap_or_else(|| self.pg_ctl("stop")))?;
-        let worked = runner.run(title, call);
-        runner.run("start the server", start)?;
-        self.await_connections(runner);
-        worked
     }
 
     /// A unit of `Type=simple` counts as started at once. If the server never gets there, the next step says so.
@@ -293,6 +276,23 @@ impl Server {
         let new = |before: &[u8]| [line.into_bytes(), without_lines(before, &[&key])].concat();
         self.edit(runner, &self.owner.home().join(".pgpass"), &format!("{key}{HIDDEN}"), new)
     }
+}
+
+/// For statements with a password or its verifier, which the server must not log.
+pub(super) fn silent_psql(server: &Server) -> Call {
+    server.psql().args(SILENCE.iter().flat_map(|statement| ["-c", statement]))
+}
+
+/// Restarts the server, and has a program work on its files meanwhile.
+pub(super) fn restart_around(server: &Server, runner: &Runner, title: &str, call: Call) -> Result<(), Error> {
+    let unit = server.own_service();
+    let by_systemd = |verb: &str| unit.as_ref().map(|unit| Call::of("systemctl").args([verb, unit]));
+    let start = by_systemd("start").unwrap_or_else(|| server.pg_ctl("start"));
+    runner.run("stop the server", by_systemd("stop").unwrap_or_else(|| server.pg_ctl("stop")))?;
+    let worked = runner.run(title, call);
+    runner.run("start the server", start)?;
+    server.await_connections(runner);
+    worked
 }
 
 /// One of its files, read as the system user. A missing file is empty.

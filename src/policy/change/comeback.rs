@@ -3,7 +3,7 @@
 //! It has to stream, to replay what the primary had, and to count as it did before, as far as it is still meant to. A
 //! delayed one only has to receive that WAL.
 
-use crate::policy::overview::commits::is_meant_to_confirm;
+use crate::policy::overview::commits::{self, is_meant_to_confirm};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::types::{Lsn, NodeName, Rank, Score, SyncMode};
@@ -47,7 +47,7 @@ pub(crate) fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option
 pub(crate) fn is_due_on_record(before: &Overview, now: &Overview, node: &NodeName) -> bool {
     let Some(primary) = now.leader().or(before.leader()) else { return false };
     // A standby of the primary's own zone, while there is no other.
-    let stands_in = now.sync() == Ok(SyncMode::On)
+    let stands_in = commits::mode(now) == Ok(SyncMode::On)
         && now.durable.ranks.get(node) != Some(&Rank::Excluded)
         && now.durable.claim.claim().is_some_and(|claim| claim.copies == 1);
     before.holds_commits(node)

@@ -8,6 +8,7 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::listening;
+use crate::policy::overview::commits;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::slots::plan::{BOUNDED_FROM, advice};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status, warning_of_commit};
@@ -191,7 +192,7 @@ pub(crate) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 pub(crate) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let Some(wish) = facts.overview.sync_wish() else { return only_if(false) };
+    let Some(wish) = commits::wish(&facts.overview) else { return only_if(false) };
     let may_confirm =
         facts.servers.iter().filter(|(node, _)| facts.overview.durable.ranks.get(node) != Some(&Rank::Excluded));
     let (wanted, possible) = (wish.standbys, may_confirm.count().saturating_sub(1));
@@ -209,7 +210,7 @@ pub(crate) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 pub(crate) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "synchronous_commit";
-    only_if(facts.overview.has_sync())?;
+    only_if(commits::are_managed(&facts.overview))?;
     let of_primary = facts.primary(NAME).map(|(_, answer)| get(answer, NAME)).ok();
     let values = facts.values(NAME, sheet);
     for (value, nodes) in facts.grouped(NAME, sheet) {
@@ -230,7 +231,7 @@ pub(crate) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 pub(crate) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    only_if(facts.overview.has_sync() && facts.parameters.follow() == Ok(Follow::Conninfo))?;
+    only_if(commits::are_managed(&facts.overview) && facts.parameters.follow() == Ok(Follow::Conninfo))?;
     let mut check = |name: &str, wanted: &str, advice: fn(Duration) -> Option<String>| {
         for (value, nodes) in facts.grouped(name, sheet) {
             if let Some(text) = parse_span(value).and_then(advice) {
@@ -246,7 +247,7 @@ pub(crate) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
 /// Elsewhere PostgreSQL's own restart does no harm: only the gate makes a promotion safer than that.
 pub(crate) fn restart_after_crash(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "restart_after_crash";
-    only_if(facts.overview.has_sync() && facts.parameters.follow() == Ok(Follow::Promoted))?;
+    only_if(commits::are_managed(&facts.overview) && facts.parameters.follow() == Ok(Follow::Promoted))?;
     if let Some(nodes) = facts.nodes_with(NAME, "on", sheet) {
         sheet
             .warn(format!("{NAME} is enabled on {nodes}: a backend's crash makes unreplicated commits visible"))

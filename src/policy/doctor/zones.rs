@@ -2,13 +2,14 @@
 
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::policy::overview::commits;
 use crate::policy::sync::target::Wish;
 use crate::policy::sync::zones::Zones;
 use crate::types::{NodeName, Rank, excerpt, listed};
 
 pub(crate) fn sync_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(!facts.parameters.sync_zone.is_empty())?;
-    let Some(wish) = facts.overview.sync_wish() else {
+    let Some(wish) = commits::wish(&facts.overview) else {
         sheet.warn("sync_zone has no effect without sync=on or sync=strict");
         return Ok(());
     };

@@ -7,6 +7,7 @@ use super::facts::Facts;
 use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::change::cure::{self, Cure};
 use crate::policy::next_start::{Harm, NextStart};
+use crate::policy::overview::commits;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::LATE;
 use crate::policy::sync::target::Wish;
@@ -21,7 +22,7 @@ pub(super) fn parameters(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let Err(failure) = parameters.sync() {
         sheet.error(format!("{failure}; until then commits may be asynchronous")).see(READ_PARAMETERS);
         told = Some(failure.to_string());
-    } else if facts.overview.has_sync() {
+    } else if commits::are_managed(&facts.overview) {
         if let Some(complaint) = Wish::complaint(parameters) {
             sheet.error(complaint).see(READ_PARAMETERS);
         }

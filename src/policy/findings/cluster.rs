@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::instances::with_reason;
 use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::instance_state::Activity;
+use crate::policy::overview::commits;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::loss::{Loss, may_end_by_itself};
@@ -206,7 +207,10 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
         (Grade::Error, "they wait for the standbys in synchronous_standby_names")
     } else if primary.shows(&Activity::NotInSync) {
         (Grade::Warning, "not in sync")
-    } else if primary.shows(&Activity::SyncFails) && facts.parameters.sync() == Ok(None) && !facts.overview.has_sync() {
+    } else if primary.shows(&Activity::SyncFails)
+        && facts.parameters.sync() == Ok(None)
+        && !commits::are_managed(&facts.overview)
+    {
         return asynchronous_unasked(facts, primary, sheet);
     } else if primary.shows(&Activity::SyncFails) {
         (Grade::Warning, "sync fails")
@@ -216,7 +220,7 @@ pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let cause = with_reason(facts, primary, format!("synchronous commits on {}: {what}", primary.name));
     let finding = sheet.add(grade, cause).on(&primary.name);
     let condition = "no standby can be brought back, and commits may be on one node alone";
-    match (grade, facts.overview.sync()) {
+    match (grade, commits::mode(&facts.overview)) {
         (Grade::Error, Ok(SyncMode::Strict)) => {
             finding.last_resort(condition, cures::set_parameter(facts, "sync", "on"));
         }

@@ -59,7 +59,7 @@ pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
 /// Whether commits would return on this standby after a failover, although servers may be ignoring every reload.
 fn could_commit(facts: &Facts, node: &NodeName, voters: &Nodes) -> bool {
     let stuck_with = |node: &NodeName| facts.next_starts.get(node)?.stuck_with.as_ref();
-    let (Some(present), Some(wish)) = (stuck_with(node), facts.overview.sync_wish()) else { return true };
+    let (Some(present), Some(wish)) = (stuck_with(node), commits::wish(&facts.overview)) else { return true };
     let known = Known::of(&facts.overview.durable);
     // One that could not be promoted itself votes as unfit, and the candidate names no such standby.
     let is_fit = |voter: &&NodeName| {
@@ -110,7 +110,7 @@ pub(super) fn outdated_password(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 /// The administrator's own setting may need this very node, as after a base backup of the primary.
 pub(super) fn waits_for_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    only_if(facts.overview.sync() == Ok(SyncMode::Off))?;
+    only_if(commits::mode(&facts.overview) == Ok(SyncMode::Off))?;
     for (node, _) in &facts.overview.servers {
         if OwnSetting::of(&facts.overview, node).is_some_and(|setting| setting.needs(node)) {
             let cause = format!("commits on {node} would wait for itself; correct its synchronous_standby_names");

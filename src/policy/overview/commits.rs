@@ -13,8 +13,9 @@ use std::mem::discriminant;
 
 use super::facts::Overview;
 use super::pacemaker::Member;
+use crate::policy::sync::target::Wish;
 use crate::policy::sync::zones::Zones;
-use crate::types::{NodeName, Rank, Role, SyncMode};
+use crate::types::{Failure, NodeName, Rank, Recorded, Role, SyncMode};
 
 /// What becomes of commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,22 @@ pub(crate) enum Wait {
     OwnSetting,
 }
 
+/// The mode of synchronous commits. Where the parameter is not set, the record shows what the primary has decided.
+pub(crate) fn mode(overview: &Overview) -> Result<SyncMode, Failure> {
+    let by_record = if overview.durable.claim == Recorded::Absent { SyncMode::Off } else { SyncMode::On };
+    Ok(overview.definition.parameters().sync()?.unwrap_or(by_record))
+}
+
+/// What the agent maintains in that mode, if anything.
+pub(crate) fn wish(overview: &Overview) -> Option<Wish> {
+    Wish::of(mode(overview).ok()?, &overview.definition.parameters()).ok()?
+}
+
+/// Whether the agent manages synchronous commits.
+pub(crate) fn are_managed(overview: &Overview) -> bool {
+    wish(overview).is_some()
+}
+
 /// What becomes of the commits on this primary, present or future, when these nodes are gone.
 pub(crate) fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]) -> Commits {
     let parameters = overview.definition.parameters();
@@ -58,7 +75,7 @@ pub(crate) fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]
     let others = overview.status.members.iter().filter(|it| it.name != *primary && !gone.contains(&it.name));
     let standbys: Vec<_> = others.filter(follows).map(|it| &it.name).collect();
 
-    let mode = overview.sync().unwrap_or(SyncMode::Off);
+    let mode = mode(overview).unwrap_or(SyncMode::Off);
     if mode == SyncMode::Off {
         return match OwnSetting::of(overview, primary) {
             None => Commits::Asynchronous,
@@ -86,7 +103,7 @@ pub(crate) fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node:
     let attribute = &parameters.sync_zone;
     let zone = |member: &Member| Some((member.name.clone(), member.attributes.get(attribute)?.clone()));
     let zones = Zones::new(attribute, overview.status.members.iter().filter_map(zone));
-    overview.has_sync()
+    are_managed(overview)
         && overview.durable.ranks.get(node) != Some(&Rank::Excluded)
         && (attribute.is_empty() || zones.are_apart(primary, node))
 }
@@ -101,7 +118,7 @@ pub(crate) struct OwnSetting {
 impl OwnSetting {
     /// That of this node's server, under `sync=off`.
     pub(crate) fn of(overview: &Overview, node: &NodeName) -> Option<Self> {
-        if overview.sync() != Ok(SyncMode::Off) {
+        if mode(overview) != Ok(SyncMode::Off) {
             return None;
         }
         Self::parse(overview.server(node)?.standby_names.as_deref()?)

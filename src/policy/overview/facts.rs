@@ -11,10 +11,7 @@ use crate::policy::election::scores::Scores;
 use crate::policy::instance_state::Activity;
 use crate::policy::lag::Lag;
 use crate::policy::standby_health::Course;
-use crate::policy::sync::target::Wish;
-use crate::types::{
-    About, Failure, Lsn, Moment, NodeName, Position, Promotion, Recorded, Role, Score, SyncMode, SystemId, Timeline,
-};
+use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 
 pub use super::silence_kind::UNPROVEN;
 
@@ -216,22 +213,6 @@ impl Overview {
                 && !server.senders.iter().any(may_confirm)
         };
         primary.shows(&Activity::CommitsWait) || self.server(&primary.name).is_some_and(lacks_senders)
-    }
-
-    /// The mode of synchronous commits. Where the parameter is not set, the record shows what the primary has decided.
-    pub(crate) fn sync(&self) -> Result<SyncMode, Failure> {
-        let by_record = if self.durable.claim == Recorded::Absent { SyncMode::Off } else { SyncMode::On };
-        Ok(self.definition.parameters().sync()?.unwrap_or(by_record))
-    }
-
-    /// What the agent maintains in that mode, if anything.
-    pub(crate) fn sync_wish(&self) -> Option<Wish> {
-        Wish::of(self.sync().ok()?, &self.definition.parameters()).ok()?
-    }
-
-    /// Whether the agent manages synchronous commits.
-    pub(crate) fn has_sync(&self) -> bool {
-        self.sync_wish().is_some()
     }
 
     /// Whether the record of synchronous commits counts on this node.

@@ -14,6 +14,11 @@ mod known;
 
 use crate::secret_names::HIDDEN;
 
+/// What stands for a message of which nothing may be shown.
+pub(crate) fn or_hidden(shown: Option<&str>) -> &str {
+    shown.unwrap_or(HIDDEN)
+}
+
 /// What a line of the log begins with, after its prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Label {
