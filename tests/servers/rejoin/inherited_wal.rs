@@ -398,7 +398,7 @@ fn a_late_segment_that_the_archive_drops_is_kept_and_named() {
     let own = scene.new.sql("select pg_walfile_name(pg_switch_wal())");
     wait_until("the new timeline is archived first", || scene.path(&own).exists());
     scene.await_warning(&format!("'archive-refuses':'{first}'"));
-    assert_eq!(waiting(&scene.new), [first.clone()]);
+    assert_eq!(waiting(&scene.new), [first.as_str()]);
 
     fs::remove_file(scene.new.data.join("drops")).unwrap();
     scene.await_whole(&late);
