@@ -248,7 +248,7 @@ fn write_rows(shared: &Shared, host: &str, answered: &Sender<()>) -> std::result
             Ok(rows) => {
                 // Under Patroni all servers have the same cluster_name.
                 let (node, timeline) = (format!("{} at {host}", rows[0].get::<_, &str>(0)), rows[0].get(1));
-                shared.history().acks.push(Ack { n, begin, ack: shared.start.elapsed(), node, timeline });
+                shared.history().acks.push(Ack { n, begin, ack: shared.start.elapsed(), node, timeline, major: None });
                 thread::sleep(PAUSE);
             }
             // A session outlives the promotion, and asking in it costs the server less than new connections do.

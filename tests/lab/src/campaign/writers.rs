@@ -147,7 +147,14 @@ impl Shared {
         let (n, begin) = (self.next_row.fetch_add(1, Ordering::Relaxed), self.began.elapsed());
         let timeline: i32 =
             ask(format!("insert into lab.rows values ({}, {n}) returning {TIMELINE}", self.client))?.get(0);
-        let ack = Ack { n, begin, ack: self.began.elapsed(), node: node.to_owned(), timeline: timeline.unsigned_abs() };
+        let ack = Ack {
+            n,
+            begin,
+            ack: self.began.elapsed(),
+            node: node.to_owned(),
+            timeline: timeline.unsigned_abs(),
+            major: None,
+        };
         let end = ask("select pg_current_wal_flush_lsn()::text".to_owned());
         self.acks().push((ack, end.as_ref().ok().and_then(|row| position(row.get(0)))));
         end.map(drop)

@@ -183,8 +183,8 @@ fn write_rows(number: i32, hosts: &[String], patience: Patience, stop: &AtomicBo
         let pause = match result {
             Ok((open, taker)) => {
                 session = Some(open);
-                let (node, timeline) = (taker.node, taker.timeline);
-                history.acks.push(Ack { n, begin, ack: start.elapsed(), node, timeline });
+                let (node, timeline, major) = (taker.node, taker.timeline, Some(taker.major));
+                history.acks.push(Ack { n, begin, ack: start.elapsed(), node, timeline, major });
                 PAUSE
             }
             Err(reason) => {

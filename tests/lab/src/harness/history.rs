@@ -17,6 +17,8 @@ pub(crate) struct Ack {
     pub ack: Duration,
     pub node: String,
     pub timeline: u32,
+    /// PostgreSQL's major version, if the client has asked. An upgraded database begins again at the first timeline.
+    pub major: Option<i32>,
 }
 
 #[derive(Debug)]
@@ -178,7 +180,12 @@ impl fmt::Display for Report {
 
 /// The order of the tenures is the order of their timelines. A write of an older one that began after a write of a newer
 /// one had been acknowledged proves two primaries, and so do two nodes on one timeline.
+/// The timelines of different major versions have no order.
 fn two_writers(acks: &[Ack]) -> Option<String> {
+    acks.chunk_by(|one, next| one.major == next.major).find_map(two_writers_of_one_version)
+}
+
+fn two_writers_of_one_version(acks: &[Ack]) -> Option<String> {
     let mut owner: HashMap<u32, &str> = HashMap::new();
     for ack in acks {
         let first = owner.entry(ack.timeline).or_insert(&ack.node);
@@ -214,7 +221,7 @@ mod tests {
 
     fn ack(n: i64, begin: u64, ack: u64, node: &str, timeline: u32) -> Ack {
         let (begin, ack) = (Duration::from_millis(begin), Duration::from_millis(ack));
-        Ack { n, begin, ack, node: node.to_owned(), timeline }
+        Ack { n, begin, ack, node: node.to_owned(), timeline, major: None }
     }
 
     #[test]
@@ -227,6 +234,12 @@ mod tests {
     fn a_write_on_the_old_timeline_after_one_on_the_new_proves_two_writers() {
         let acks = [ack(1, 0, 1, "a", 1), ack(2, 2, 3, "b", 2), ack(3, 4, 5, "a", 1)];
         assert!(two_writers(&acks).is_some());
+    }
+
+    #[test]
+    fn an_upgraded_database_may_begin_at_a_lower_timeline() {
+        let acks = [ack(1, 0, 1, "a", 3), Ack { major: Some(17), ..ack(2, 2, 3, "a", 1) }];
+        assert_eq!(two_writers(&acks), None);
     }
 
     #[test]

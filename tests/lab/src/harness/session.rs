@@ -16,7 +16,8 @@ const SOCKET_LIMIT: Duration = Duration::from_secs(5);
 
 /// The timeline is the one that the row's record was written on.
 const INSERT: &str = "insert into lab.rows(client, n) values ($1, $2) returning current_setting('cluster_name'), \
-                      substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8)";
+                      substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8), \
+                      current_setting('server_version_num')::int / 10000";
 
 /// How long a commit is waited for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +33,7 @@ pub(super) enum Patience {
 pub(super) struct Taker {
     pub(super) node: String,
     pub(super) timeline: u32,
+    pub(super) major: i32,
 }
 
 type Answer = Result<Taker, String>;
@@ -109,7 +111,7 @@ fn talk(
         let taken = connection.query_one(INSERT, &[&client, &n]).map_err(|error| text_of(&error)).and_then(|row| {
             let timeline: String = row.get(1);
             let timeline = u32::from_str_radix(&timeline, 16).map_err(|error| error.to_string())?;
-            Ok(Taker { node: row.get(0), timeline })
+            Ok(Taker { node: row.get(0), timeline, major: row.get(2) })
         });
         if answer.send(taken).is_err() {
             return;
