@@ -41,9 +41,9 @@ pub(crate) fn everything(lab: &Lab) -> Verdict {
     confirmed(lab, &here, example("--latest")?, 0)?;
     assert_orders(lab, std::slice::from_ref(&here), 2)?;
     assert_says(&confirmed(lab, &here, example("--accept")?, 0)?, &["disabled the subscription \"A feed\""])?;
-    demand(lab.sql(&here, "select subenabled from pg_subscription")?.trim() == "f", "the subscription goes on")?;
     lab.expect(&here, "pcs resource enable pgsql-clone", &[0])?;
     lab.wait_for_full_strength()?;
+    demand(lab.sql(&here, "select subenabled from pg_subscription")?.trim() == "f", "the subscription goes on")?;
     assert_says(&lab.expect(&primary, "pgbaton history", &[0])?, &["restore", "root", "end of the archive"])?;
     assert_orders(lab, &lab.nodes(), 2)
 }
