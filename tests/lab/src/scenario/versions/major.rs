@@ -127,7 +127,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     let archive = "archive_command='cp %p /var/lib/archive/%f' restore_command='cp /var/lib/archive/%f %p'";
     says(lab, "srv1", &format!("pgbaton settings set --yes work_mem=7MB archive_mode=on {archive}"), 0, &[])?;
     says(lab, "srv1", "pgbaton hba add --yes 'host all postgres 192.0.2.0/24 trust'", 0, &[])?;
-    says(lab, "srv1", "pgbaton restart --pending --yes", 0, &["restart srv1 in place"])?;
+    says(lab, "srv1", "pgbaton restart --pending --yes && pgbaton switchover --to srv1 --yes", 0, &[])?;
     lab.wait_for_full_strength()?;
     lab.run("srv1", &["runuser", "-u", "postgres", "--", "env", "PGHOST=/run/postgresql", &pgbench(lab), "-iq"])?;
     let [pooler] = lab.pgbouncers("srv3", [""])?;
@@ -267,7 +267,7 @@ pub(crate) fn in_pgdgs_layout(lab: &Lab) -> Verdict {
         says(lab, &node, "readlink /var/lib/pgsql/18/data/pg_wal", 0, &["/var/lib/pgsql/wal-18"])?;
     }
     lab.wait_until_all_is_well("srv1")?;
-    lab.expect("srv1", "pgbaton switchover --ignore unlogged --yes", &[0])?;
+    lab.expect("srv1", "pgbaton switchover --yes", &[0])?;
     lab.sql(&lab.primary()?, "insert into orders values (0)")?;
     says(lab, &lab.primary()?, "pgbaton upgrade --to 18", 0, &["runs PostgreSQL 18 already"])?;
     lab.assert_no_failures()
@@ -319,7 +319,7 @@ pub(crate) fn in_suses_layout(lab: &Lab) -> Verdict {
     says(lab, &lab.primary()?, "pgbaton upgrade --to 17 --yes", 0, &["bindir=/usr/lib/postgresql17/bin"])?;
     assert_all_run(lab, MIDDLE)?;
     lab.wait_until_all_is_well("srv1")?;
-    says(lab, "srv1", "pgbaton switchover --ignore unlogged --yes", 0, &[])
+    says(lab, "srv1", "pgbaton switchover --yes", 0, &[])
 }
 
 /// What was set after the move is carried over, and can still be changed.
