@@ -24,8 +24,9 @@ place() {
     pcs -f "$cib" constraint location pgsql-read rule score="$score" "${rule[@]}"
 }
 
-# A standby's state is "streaming" while it has a stream, is not paused, and has at most 64 MB to replay. The primary gives
-# it a negative score when it lacks more than maxlag, or is disconnected. delayed-standby.sh sets the attribute "delayed".
+# A standby's state is "streaming" while it has a stream, is not paused, has at most 64 MB to replay, and has the collation
+# versions of its databases. The primary gives it a negative score when it lacks more than maxlag, or is disconnected.
+# delayed-standby.sh sets the attribute "delayed".
 # There is no colocation with the Unpromoted role: `pgbaton switchover` refuses a plan in which a resource stops.
 place -INFINITY not_defined pgsql-state or not_defined master-pgsql or master-pgsql lt integer 0 or defined delayed
 # The primary's score is 1001. It has the address only while no standby qualifies, whatever the stickiness.

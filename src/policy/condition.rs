@@ -270,6 +270,11 @@ impl Condition {
         Self::new(self.role, state, Some(degraded))
     }
 
+    /// Adds that the standby's library sorts otherwise than its indexes were built.
+    pub(crate) fn with_other_collation(self) -> Self {
+        Self::new(self.role, self.state().with(Remark::OtherCollation), self.degraded)
+    }
+
     /// An instance that is in recovery and accepts no connections yet.
     #[must_use]
     pub fn recovering(role: Role) -> Self {

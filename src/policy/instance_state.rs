@@ -94,6 +94,8 @@ pub(crate) enum Remark {
     OneZone,
     /// A delay or a query keeps replay from reaching the end of its WAL, before which a standby does not connect.
     HeldBack,
+    /// Its indexes may give wrong answers. A rule for the address for reads tells that from plain streaming.
+    OtherCollation,
 }
 
 /// The activities that have no value in their words.
@@ -267,7 +269,8 @@ impl Activity {
 }
 
 impl Remark {
-    const ALL: [Self; 4] = [Self::WithoutArchive, Self::WaitsCancelled, Self::OneZone, Self::HeldBack];
+    const ALL: [Self; 5] =
+        [Self::WithoutArchive, Self::WaitsCancelled, Self::OneZone, Self::HeldBack, Self::OtherCollation];
 
     fn words(self) -> &'static str {
         match self {
@@ -275,6 +278,7 @@ impl Remark {
             Self::WaitsCancelled => "waits cancelled",
             Self::OneZone => "one zone",
             Self::HeldBack => "held back",
+            Self::OtherCollation => "other collation",
         }
     }
 }
@@ -468,6 +472,7 @@ mod tests {
         let (archive, cancelled, zone) = (Remark::WithoutArchive, Remark::WaitsCancelled, Remark::OneZone);
         for (activity, remarks, words) in [
             (Streaming, &[archive][..], "streaming, without its archive"),
+            (Streaming, &[Remark::OtherCollation], "streaming, other collation"),
             (TooFarBehind, &[archive], "too far behind, without its archive"),
             (CommitsWait, &[cancelled], "primary, commits wait, waits cancelled"),
             (InSync { standbys: 1, of: 2 }, &[cancelled, zone], "primary, 1 of 2 in sync, waits cancelled, one zone"),

@@ -6,8 +6,9 @@ use super::server::overrides;
 use super::{archive, remedy, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::instance::files::volume;
+use crate::instance::files::{data_directory, volume};
 use crate::instance::process::{processes, progress};
+use crate::instance::server::reads;
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
@@ -28,6 +29,9 @@ pub(crate) fn check_and_repair(cx: &Context, session: &Session) -> Option<Condit
     let mut condition = condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, course);
     if overrides::runs_without_archive(cx) {
         condition = condition.without_archive();
+    }
+    if streams && has_other_collation(cx, session) {
+        condition = condition.with_other_collation();
     }
     if streams {
         exclusion::track_stream_or_disqualify(cx, Some(true));
@@ -60,6 +64,11 @@ pub(crate) fn check_and_repair(cx: &Context, session: &Session) -> Option<Condit
             Some(condition)
         }
     }
+}
+
+fn has_other_collation(cx: &Context, session: &Session) -> bool {
+    let major = data_directory::major_version(cx.instance()).unwrap_or_default();
+    reads::has_other_collation(session, major, cx.deadline().at_most(CALL)).unwrap_or(false)
 }
 
 /// The part of that which needs no login.

@@ -17,6 +17,10 @@ pub(crate) fn unfit(session: &Session, major: u32, deadline: Deadline) -> Result
     match session.row(REPLAY, deadline)? {
         Some(row) if row.is_true("is_delayed") => Ok(Some(Unfit::Delayed)),
         Some(row) if row.is_true("is_paused") => Ok(Some(Unfit::Paused)),
-        _ => Ok((major >= 15 && session.is_true(OTHER_COLLATION, deadline)?).then_some(Unfit::OtherCollation)),
+        _ => Ok(has_other_collation(session, major, deadline)?.then_some(Unfit::OtherCollation)),
     }
+}
+
+pub(crate) fn has_other_collation(session: &Session, major: u32, deadline: Deadline) -> Result<bool, SqlError> {
+    Ok(major >= 15 && session.is_true(OTHER_COLLATION, deadline)?)
 }

@@ -123,7 +123,11 @@ fn the_paths_follow_role_replication_and_lag() {
 
 #[test]
 fn a_standby_that_would_give_old_or_wrong_answers_gets_no_reads() {
-    let (primary, standbys) = Cluster::new().replicating("srv1", &["srv2"]);
+    let cluster = Cluster::new();
+    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+    let shows = |state: &str| {
+        wait_until(state, || standbys[0].call("monitor").run().code == 0 && cluster.attributes.state("srv2") == state);
+    };
     let says = |words: &str| wait_until(words, || health(&standbys[0], "standby --max-lag 16MB").starts_with(words));
     for (delay, words) in [("1h", "no: standby, delayed"), ("0", "yes")] {
         standbys[0].configure(&format!("recovery_min_apply_delay = {delay}"));
@@ -135,8 +139,10 @@ fn a_standby_that_would_give_old_or_wrong_answers_gets_no_reads() {
         primary.sql("create database shop");
         primary.sql("update pg_database set datcollate = 'en_US.UTF-8', datcollversion = '1' where datname = 'shop'");
         says("no: standby, another collation version");
+        shows("streaming, other collation");
         primary.sql("alter database shop refresh collation version");
         says("yes");
+        shows("streaming");
     }
 }
 
