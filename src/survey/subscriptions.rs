@@ -13,7 +13,14 @@ const ENABLED: &str = "select subname || ' in database ' || datname as subscript
 /// A warning for each that this node's server has. A publisher never sends again what was confirmed to it.
 pub(crate) fn warnings_of_loss(overview: &Overview, node: &NodeName, deadline: Deadline) -> Vec<String> {
     let asked = Vec::from_iter(overview.status.member(node.as_str()));
-    let Some((_, Ok(answer))) = ask(overview, &asked, &[ENABLED.to_owned()], deadline).pop() else { return Vec::new() };
+    let answer = match ask(overview, &asked, &[ENABLED.to_owned()], deadline).pop() {
+        Some((_, Ok(answer))) => answer,
+        Some((_, Err(_))) | None => {
+            return vec![format!(
+                "if the database has a subscription, it SKIPS the rows that are lost; afterwards {RENEWAL}"
+            )];
+        }
+    };
     let warning = |name: &str| {
         format!("the subscription {} SKIPS the rows that are lost; afterwards {RENEWAL}", name.escape_debug())
     };
