@@ -599,11 +599,20 @@ fn a_standby_that_archives_by_itself_is_not_held_up_by_a_number_that_its_archive
     let (cluster, primary, standby, _archive) = with_archive();
     let own_archive = empty_archive(&cluster, "own");
     fs::write(own_archive.join("00000003.history"), "1\t0/3000000\tno recovery target specified\n").unwrap();
-    standby.configure(&archive_into(own_archive.to_str().unwrap()).replace("= on", "= always"));
+    let archiving = archive_into(own_archive.to_str().unwrap()).replace("= on", "= always");
+    standby.configure(&archiving);
     standby.run_as_standby();
     promote_beyond_lost_timelines(&cluster, &primary);
     cluster.move_address_to(&primary);
     wait_until("its archiver fails with it", || fails_with(&standby) == "00000003.history");
+    wait_until("its archiver goes on", || {
+        round(&standby, 0);
+        look(&primary);
+        own_archive.join("00000004.history").exists()
+    });
+    // Only that can show that the archive has the number.
+    standby.configure(&format!("{archiving}\n{}", restore_from(&own_archive)));
+    standby.sql("select pg_reload_conf()");
     wait_until("it is given up", || {
         round(&standby, 0);
         look(&primary);
