@@ -109,6 +109,8 @@ impl Scene {
     }
 
     fn await_whole(&self, names: &[String]) {
+        // A switch right after another one completes no segment.
+        self.new.sql("select txid_current()");
         let own = self.new.sql("select pg_walfile_name(pg_switch_wal())");
         wait_until("the archiver has nothing left", || {
             round(&self.new, 8);
