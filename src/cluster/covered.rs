@@ -3,11 +3,12 @@
 //! A primary whose election obeyed the record of synchronous commits publishes its history there. That stays true, so it is
 //! never withdrawn. Without it, what a rewind keeps aside merely stays until somebody removes it.
 
-use super::cib::Cib;
-use super::table::COVERED;
-use super::{Cluster, ClusterError, attributes, complete, decisions, promotion_history};
+use roxmltree::Document;
+
+use super::table::{COVERED, OVERRULED};
+use super::{Cluster, ClusterError, attributes, bounded, complete, decisions, promotion_history, safety_records};
 use crate::policy::rejoin::lost_commits::covered_forks;
-use crate::sys::Deadline;
+use crate::sys::{Deadline, Program};
 use crate::types::{History, Position};
 
 pub(crate) fn publish(cluster: &Cluster, history: &History, deadline: Deadline) -> Result<(), ClusterError> {
@@ -20,11 +21,26 @@ pub(crate) fn read_forks(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Po
     if covered.is_empty() {
         return Ok(Vec::new());
     }
-    let cib = Cib::query(deadline)?;
     // WAL that is given up by hand leaves no decision.
-    if !cib.durable(cluster)?.given_up.is_empty() {
+    if !safety_records::read(cluster, deadline)?.given_up.is_empty() {
         return Ok(Vec::new());
     }
-    let promotions = promotion_history::parse(&cib.property(&promotion_history::name(cluster)).unwrap_or_default());
-    Ok(covered_forks(&covered, &promotions.unwrap_or_default().entries, &decisions::read(&cib, cluster)))
+    let [history, overruled] =
+        properties([promotion_history::name(cluster), OVERRULED.name(&cluster.resource)], deadline)?;
+    Ok(covered_forks(
+        &covered,
+        &promotion_history::parse(&history).unwrap_or_default().entries,
+        &decisions::parse(&overruled),
+    ))
+}
+
+/// Empty for one that is not set. The nodes are asked for too, so that a failure never means that.
+fn properties(names: [String; 2], deadline: Deadline) -> Result<[String; 2], ClusterError> {
+    let [first, second] = &names;
+    let path =
+        format!("/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[@name='{first}' or @name='{second}']");
+    let xml = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
+    let document = Document::parse(&xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
+    let value = |name: &str| document.descendants().find(|it| it.attribute("name") == Some(name))?.attribute("value");
+    Ok(names.map(|name| value(&name).unwrap_or_default().to_owned()))
 }

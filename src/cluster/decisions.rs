@@ -1,4 +1,5 @@
-//! What administrators have overruled: the property `pgbaton_overruled-<resource>`. It is only shown to people.
+//! What administrators have overruled: the property `pgbaton_overruled-<resource>`. It is shown to people, and
+//! keeps what a rewind has kept aside since from being removed.
 //!
 //! Entries are separated by `;;`, newest first, each as `<time>;<who>;<command>;<why or ->;<what>[;<what>...]`. They are
 //! not part of the promotion history, because an agent of any release rewrites that, and not each leads to a promotion.
@@ -16,7 +17,11 @@ const MAX_BYTES: usize = 4800;
 
 /// Newest first.
 pub(crate) fn read(cib: &Cib, cluster: &Cluster) -> Vec<Decision> {
-    match OVERRULED.decode(&cib.property(&OVERRULED.name(&cluster.resource)).unwrap_or_default()) {
+    parse(&cib.property(&OVERRULED.name(&cluster.resource)).unwrap_or_default())
+}
+
+pub(super) fn parse(text: &str) -> Vec<Decision> {
+    match OVERRULED.decode(text) {
         Decoded::Value(decisions) => decisions,
         Decoded::Newer(_) | Decoded::Unreadable | Decoded::Missing => Vec::new(),
     }
