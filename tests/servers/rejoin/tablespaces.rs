@@ -135,12 +135,19 @@ fn what_a_removed_directory_leads_to_is_removed_with_it() {
     scene.start().parameter("start_opts", "-c wal_log_hints=off").run_to_the_end().expect_code(0);
     scene.expect_cloned();
     let first = scene.old.kept_aside();
+    // Only a directory without acknowledged commits counts for `keep_aside`.
+    let text =
+        |number| format!("Kept aside by pgbaton\nNumber: {number}\n\nNo transaction was committed beyond the fork.\n");
+    fs::write(first[0].join("README.txt"), text(1)).unwrap();
+    let newer = scene.old.directory_beside("data.kept-20990101T000000Z-1-0-100");
+    fs::write(newer.join("README.txt"), text(2)).unwrap();
+    own(&newer.join("README.txt"));
     scene.old.sql("select pg_promote()");
     diverge(&scene.old);
     scene.start().parameter("keep_aside", "1").run_to_the_end().expect_code(0);
     scene.expect_cloned();
     let second = scene.old.kept_aside();
-    assert!(second.len() == 1 && second != first, "{first:?} {second:?}");
+    assert!(second.len() == 2 && !second.contains(&first[0]), "{first:?} {second:?}");
     assert_eq!((kept_beside(&scene.wal).len(), kept_beside(&scene.space).len()), (1, 1));
 }
 
