@@ -7,7 +7,7 @@
 //! | cannot be managed | leaves it, and complains; nobody has asked for `sync`, so no start fails |
 //! | any other | takes the setting over, as with `sync=on` |
 //!
-//! Only a monitor has all these facts. The other actions go by the mark that it leaves.
+//! Only a monitor or a promotion gathers all these facts. The other actions go by the mark that those leave.
 
 use crate::types::SyncMode;
 

@@ -10,6 +10,7 @@
 //! | fewer count, `sync=on` | all that count; nobody if none does |
 //! | fewer count, `sync=strict` | `sync_standbys` of those and the ones named so far |
 //! | at a promotion | as many of the voters in the claim as it needs; under `strict` never fewer than `sync_standbys` |
+//! | at a promotion without a record | `sync_standbys` of the voters, or under `sync=on` all if they are fewer |
 //!
 //! A setting may have fewer names than it waits for. Commits then wait until a monitor has found another standby to count.
 //!
@@ -142,8 +143,14 @@ pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, tr
         0 => known.ranks.get(node) != Some(&Rank::Excluded) && complaint_of_name(node, &known.nodes).is_none(),
         _ => claim.nodes.contains(node),
     };
-    let least = wish.filter(|wish| wish.is_strict).map_or(0, |wish| wish.standbys);
-    Some(StandbyNames::new(method, needed.max(least), in_order(trusted.iter().filter(may_name), method, &known.ranks)))
+    let names = in_order(trusted.iter().filter(may_name), method, &known.ranks);
+    let least = match wish {
+        Some(wish) if wish.is_strict => wish.standbys,
+        // Without a record, nothing would keep a standby that lacks the first commits from being promoted.
+        Some(wish) if known.recorded == Recorded::Absent => wish.standbys.min(names.len()),
+        Some(_) | None => 0,
+    };
+    Some(StandbyNames::new(method, needed.max(least), names))
 }
 
 /// A setting that names no node, so that no commit is acknowledged.
@@ -344,7 +351,7 @@ pub(super) mod tests {
         let known = |recorded| Known { recorded, nodes: nodes("abq"), ..Known::default() };
         let on_record = |claim| known(Recorded::Claim(SystemId(1), claim));
         let setting = |known: Known| while_standby(at_promotion(&node("q"), &known, Some(&ON), &claim(2, "ab").nodes));
-        assert_eq!(setting(known(Recorded::Absent)), WAITS_FOR_EVER);
+        assert_eq!(setting(known(Recorded::Absent)), any(1, "ab"));
         assert_eq!(setting(on_record(claim(1, "q"))), WAITS_FOR_EVER);
         assert_eq!(setting(on_record(claim(2, "abq"))), any(1, "ab"));
     }

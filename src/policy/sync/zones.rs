@@ -61,7 +61,7 @@ impl Zones {
     #[must_use]
     pub fn at_promotion(&self, own: &NodeName, known: &Known, wish: &Wish, trusted: &Nodes) -> Option<StandbyNames> {
         at_promotion(own, known, Some(wish), &self.apart_from(own, trusted))
-            .filter(|setting| wish.is_strict || setting.names.len() >= setting.count)
+            .filter(|setting| wish.is_strict || (1..=setting.names.len()).contains(&setting.count))
             .or_else(|| at_promotion(own, known, Some(wish), trusted))
     }
 

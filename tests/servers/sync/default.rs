@@ -36,6 +36,18 @@ fn commits_wait_before_and_after_a_failover() {
     drop(waiting_commit(&trio.srv3, 1));
 }
 
+/// No record protects those commits yet.
+#[test]
+fn the_first_commits_of_a_new_cluster_wait_too() {
+    for value in ["", "on"] {
+        let trio = Trio { parameters: vec![("sync", value)], ..Trio::new() };
+        trio.lose(&[&trio.srv1]);
+        trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
+        assert_eq!([setting(&trio.srv2), trio.claim()], ["ANY 1 (srv3)", ""], "sync={value}");
+        drop(waiting_commit(&trio.srv2, 1));
+    }
+}
+
 #[test]
 fn a_notification_goes_by_the_monitors_mark() {
     let trio = trio_without_the_parameter();

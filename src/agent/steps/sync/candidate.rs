@@ -145,6 +145,10 @@ pub(crate) fn prepare(
     session: Option<&Session>,
     deadline: Deadline,
 ) -> Result<bool, Failure> {
+    // No monitor may have seen this server yet, as in a new cluster.
+    if let Some(session) = session.filter(|_| !mode::is_on(cx)) {
+        mode::decide(cx, session);
+    }
     let wish = mode::wish(cx);
     let (own, wanted) = (cx.node.name()?, wish.as_ref().ok().and_then(Option::as_ref));
     let names = wanted_setting(cx, &own, known, wanted, trusted);

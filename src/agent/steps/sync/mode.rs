@@ -32,7 +32,7 @@ pub(crate) fn of(cx: &Context) -> Result<SyncMode, Failure> {
     }
 }
 
-/// For a monitor: looks at the server, if the parameter leaves the choice to that.
+/// For a monitor or a promotion: looks at the server, if the parameter leaves the choice to that.
 pub(super) fn decide(cx: &Context, session: &Session) {
     if cx.request.parameters.sync() != Ok(None) {
         return;
