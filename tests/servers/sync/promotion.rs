@@ -135,7 +135,8 @@ fn a_candidate_that_cannot_be_told_by_sql_is_restarted_with_the_setting() {
 fn stop_with_unacknowledged_wal(trio: &Trio, restored: bool) {
     let standbys = [&trio.srv2, &trio.srv3];
     let confirmed = confirm_a_row(trio, restored);
-    standbys.iter().for_each(|standby| standby.stop_fast());
+    // The candidate srv2 goes last, so that a record which the primary writes by itself cannot reach only the other.
+    standbys.iter().rev().for_each(|standby| standby.stop_fast());
     drop(waiting_commit(&trio.srv1, 2));
     trio.lose(&[&trio.srv1]);
     trio.call(&trio.srv1, "stop").run().expect_code(0);
