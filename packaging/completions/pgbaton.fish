@@ -354,7 +354,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l cib -d 'Read
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s h -l help -d 'Print help'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l sync -d 'Synchronous commits [default: on, or off beside your own synchronous_standby_names]' -r -f -a "off\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l sync -d 'Synchronous commits: off, on or strict [default: on, or off with your setting]' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -371,7 +371,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog-timeout -d 'Its seconds, for slow storage [default: 5, or 35 with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which breaks a tie' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits [default: on, or strict if the server\'s commits are]' -r -f -a "off\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits: off, on or strict [default: at least on]' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d 'Make this one of two sites; the other has this address' -r
@@ -430,7 +430,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l no-address -d 'Instead of --address: clients name all nodes, as in a cloud'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l plain-text -d 'Make no certificate, and accept a primary without TLS or channel binding'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l plain-text -d 'Make no certificate, and demand neither TLS nor channel binding'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l json -d 'Print one JSON object'
@@ -556,7 +556,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s y -l yes
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand accept-loss" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l since -d 'Where the logs begin: a time, or a span like 2h [default: 6h before the end]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l since -d 'Start of the logs: a time, or a span like 2h [default: 6h before the end]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -l until -d 'Where they end [default: now]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s o -l output -d 'The archive [default: pgbaton-report-NODE-TIME.tar.gz]' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand report" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r

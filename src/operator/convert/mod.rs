@@ -26,8 +26,8 @@ pub struct Arguments {
     /// The resource, if there are several
     #[arg(value_name = "RESOURCE")]
     name: Option<String>,
-    /// Synchronous commits [default: on, or off beside your own synchronous_standby_names]
-    #[arg(long, value_name = "MODE", value_parser = ["off", "on", "strict"])]
+    /// Synchronous commits: off, on or strict [default: on, or off with your setting]
+    #[arg(long, value_name = "MODE", hide_possible_values = true, value_parser = ["off", "on", "strict"])]
     sync: Option<String>,
 }
 

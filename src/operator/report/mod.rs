@@ -31,7 +31,7 @@ const HOUR: u64 = 3600;
     after_help = "Examples:\n  pgbaton report\n  pgbaton report --since '2027-01-10 02:30' --until '2027-01-10 03:30'"
 )]
 pub(super) struct Arguments {
-    /// Where the logs begin: a time, or a span like 2h [default: 6h before the end]
+    /// Start of the logs: a time, or a span like 2h [default: 6h before the end]
     #[arg(long, value_name = "TIME", value_parser = earlier)]
     since: Option<Moment>,
     /// Where they end [default: now]

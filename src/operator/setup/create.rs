@@ -48,8 +48,8 @@ pub struct Arguments {
     fence: Fence,
     #[command(flatten)]
     foundations: Box<Foundations>,
-    /// Synchronous commits [default: on, or strict if the server's commits are]
-    #[arg(long, value_name = "MODE")]
+    /// Synchronous commits: off, on or strict [default: at least on]
+    #[arg(long, value_name = "MODE", hide_possible_values = true)]
     sync: Option<Mode>,
     /// Make this one of two sites; the other has this address
     #[arg(long, value_name = "IP")]

@@ -34,7 +34,7 @@ pub(super) struct Files {
     /// The authority by which the nodes verify each other
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_ca: Option<PathBuf>,
-    /// Make no certificate, and accept a primary without TLS or channel binding
+    /// Make no certificate, and demand neither TLS nor channel binding
     #[arg(long, conflicts_with = "tls_cert")]
     pub(super) plain_text: bool,
 }
