@@ -1,10 +1,12 @@
-# sync=on would replace a setting of the administrator's. After the switch, the setting is the agent's.
+# sync=on would replace the administrator's setting. After the switch, the setting is the agent's.
 expect_no_standby_names() {
-    cibadmin --query --xpath "//primitive[@id='$resource'][@provider='pgbaton']" >/dev/null 2>&1 && return
+    converted="//primitive[@id='$resource'][@provider='pgbaton']"
+    cibadmin --query --xpath "$converted" >/dev/null 2>&1 && return
     user=$1 && shift
     names=$(cd / && runuser -u "$user" -- "$@")
     [ -z "$names" ] && return
-    echo "This node has its own synchronous_standby_names; run pgbaton convert here, and use that script." >&2 && exit 1
+    echo "This node has its own synchronous_standby_names." >&2
+    echo "Run pgbaton convert here, and use that script." >&2 && exit 1
 }
 
 # PAF's promotion scores are permanent, and would count whenever pgbaton withholds its own.
