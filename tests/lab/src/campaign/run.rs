@@ -521,7 +521,7 @@ mod tests {
         }
         let five = profile_of("--profile plain --nodes 5 --sync on --sync-standbys 2", 1).unwrap();
         assert_eq!(five.to_string(), "nodes=five,sync_standbys=2");
-        assert!(profile_of("--profile role=monitor,slots=off --sync on", 1).is_err());
+        assert!(profile_of("--profile role=monitor,slots=off,sync=off --sync on", 1).is_err());
         assert!(profile_of("--nodes 2 --sync on --sync-standbys 2", 1).is_err());
     }
 

@@ -91,8 +91,10 @@ mod tests {
     /// Whoever changes what a seed means sees it here: findings of old seeds can then no longer be repeated.
     #[test]
     fn seeds_keep_what_they_had_before_there_were_neighbours() {
-        let told =
-            |seed| Profile { neighbour: Neighbour::No, setup: Setup::Prepared, ..Profile::draw(seed) }.to_string();
+        let told = |seed| {
+            Profile { neighbour: Neighbour::No, setup: Setup::Prepared, sync: SyncMode::On, ..Profile::draw(seed) }
+                .to_string()
+        };
         let (two, six) =
             ("slots=yes,constraint=ban", "wal=much,guard=hints,commits=first,layout=debian,constraint=rule");
         // The first two of 14 were drawn in vain.

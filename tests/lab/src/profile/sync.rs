@@ -98,7 +98,10 @@ impl Profile {
         let is_short = self.counting_standbys() < self.awaited_standbys();
         let table = [
             (!self.has_sync() && has_details, "sync_standbys and sync_method need sync"),
-            (self.has_sync() && self.has_role_of_its_own(), "the lab grants ALTER SYSTEM to no role of its own"),
+            (
+                self.has_sync() && self.has_role_of_its_own(),
+                "the lab grants ALTER SYSTEM to no role of its own; add sync=off",
+            ),
             (self.has_sync() && is_short, "too few standbys count: a delayed or cascaded one does not"),
         ];
         table.into_iter().find_map(|(is_so, reason)| is_so.then_some(reason))

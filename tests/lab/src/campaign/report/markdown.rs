@@ -199,7 +199,7 @@ mod tests {
     use super::super::tests::small;
     use super::*;
 
-    const TABLE: &str = r"**pgbaton**: 4 faults in 4 rounds on 3 nodes, asynchronous commits, seeds: 7
+    const TABLE: &str = r"**pgbaton**: 4 faults in 4 rounds on 3 nodes, asynchronous commits, seeds: 7 (sync=off)
 
 | fault | struck | outage, s: median | 95th percentile | worst | rows lost | manual steps | what the cluster did |
 |---|---|---|---|---|---|---|---|
