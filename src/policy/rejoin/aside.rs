@@ -29,7 +29,7 @@
 //! | may hold acknowledged commits, unarchived WAL or a file that somebody has added | no | never; it is not passed to this rule |
 //! | is in use, was replaced on request, or is the data directory itself | no | the same |
 //! | was made by the current rejoin | yes | never |
-//! | holds commits that were [never acknowledged](super::lost_commits) | yes | oldest first, and only to make way for others of its kind |
+//! | holds commits that were never acknowledged | yes | oldest first, and only to make way for others of its kind |
 //! | holds no commit that the primary lacks | yes | oldest first, to make way for any other |
 
 /// Where the old data directory is.
