@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::full_strength;
 use super::lab::{Lab, brief};
-use crate::cluster::state::{State, is_degraded};
+use crate::cluster::state::{RESOURCE, State, is_degraded};
 use crate::error::{Result, unexpected};
 use crate::switch;
 use crate::wait;
@@ -57,11 +57,14 @@ impl Lab {
         self.wait_until("a list without failures", EXPIRY_LIMIT, |state| state.failures.is_empty()).map(drop)
     }
 
-    /// The failure that was made is listed, once, and no other.
+    /// The failure that was made is listed, once, and no other. If it has expired, it must be in the logs: a standby that
+    /// has failed before may count for synchronous commits only after more than the `failure-timeout`.
     pub(crate) fn assert_only_failure(&self, operation: &str, node: &str) -> Result<()> {
         self.expect_failure(operation, node);
+        let is_logged = self.failed_actions()?.contains_key(&[RESOURCE, operation, node].map(str::to_owned));
         match &self.wait_until_nothing_is_degraded()?.failures[..] {
             [one] if is_failure_of(one, operation, node) => self.assert_only_expected_failures(),
+            [] if is_logged => self.assert_only_expected_failures(),
             failures => unexpected(format!(
                 "exactly one failed {operation} on {node} expected, there are: {}",
                 failures.join("; ")
