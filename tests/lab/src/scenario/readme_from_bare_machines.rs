@@ -61,7 +61,7 @@ pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
 
     client.stop()?.assert_nothing_lost()?;
     assert_role_may_rewind(lab)?;
-    lab.expect("srv3", "pgbaton status >/tmp/status && ! grep -F ? /tmp/status", &[0])?;
+    lab.expect("srv3", "pgbaton status --timeout 20 >/tmp/status && ! grep -F ? /tmp/status", &[0])?;
     assert_no_password_shows(lab)?;
     let [change] = super::setup::examples(FENCING, "The password")?;
     type_in(lab, change, "ipmi <&> s3cret")?;
