@@ -8,7 +8,7 @@
 ##   docs             the generated parts of docs/, the completions, the manual pages and the lab's cluster
 ##   man              only the manual pages, from docs/*.md (installs pandoc)
 ##   site             the manual as a web site with search, in target/site (installs MkDocs below target)
-##   lint             rustfmt, clippy and rustdoc; also cargo-deny and the oldest Rust, if installed
+##   lint             rustfmt, clippy and rustdoc; also cargo-deny, if installed
 ##
 ## Testing (root; Debian, or Ubuntu with LAB_MIRROR=URL; see tests/README.md)
 ##   test             real servers, and a real cluster for the README's promises
@@ -46,8 +46,6 @@
 PREFIX ?= /usr
 DESTDIR ?=
 CARGO ?= cargo
-# The oldest Rust that builds it; Cargo.toml says the same to clippy, whose lint incompatible_msrv knows the standard library's parts.
-MSRV = 1.85
 INSTALL ?= install
 
 # Pacemaker looks for agents here, wherever pgbaton itself goes.
@@ -191,9 +189,6 @@ lint: has-cargo
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test servers --locked -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --package pgbaton --lib --no-deps --document-private-items
-	@if $(CARGO) +$(MSRV) --version >/dev/null 2>&1; then $(CARGO) +$(MSRV) check --workspace --all-targets --locked && \
-		$(CARGO) +$(MSRV) check --workspace --test servers --locked; \
-		else echo "make lint: SKIPPED the build with Rust $(MSRV); it needs: rustup toolchain install $(MSRV)" >&2; fi
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; \
 		else echo "make lint: SKIPPED the check of licences and sources; it needs: cargo install cargo-deny" >&2; fi
 
@@ -340,7 +335,7 @@ lab-faults:
 
 .PHONY: has-cargo
 has-cargo:
-	@command -v $(CARGO) >/dev/null || { echo "make: cargo is missing: install a Rust toolchain (1.85 or newer)" >&2; exit 1; }
+	@command -v $(CARGO) >/dev/null || { echo "make: cargo is missing: install a Rust toolchain (1.100 or newer)" >&2; exit 1; }
 
 lab-check:
 	@test "$$(id -u)" = 0 || { echo "make: the lab makes namespaces and mounts: run it as root" >&2; exit 1; }

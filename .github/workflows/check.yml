@@ -21,8 +21,6 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/rust
-      # make lint also builds with the oldest supported Rust, where rustup has it.
-      - run: rustup toolchain install "$(sed -n 's/^MSRV = //p' Makefile)" --profile minimal
       - run: make lint
       - run: cargo test --locked
 

@@ -13,7 +13,7 @@ Summary:        Pacemaker resource agent for PostgreSQL streaming replication
 License:        PostgreSQL AND MIT AND Apache-2.0 AND Unicode-3.0
 Source0:        pgbaton-%{version}.tar.gz
 %if %{without prebuilt}
-BuildRequires:  cargo >= 1.85
+BuildRequires:  cargo >= 1.100
 BuildRequires:  make
 %endif
 Requires:       (pacemaker >= 2.1.0 or pacemaker-remote >= 2.1.0)

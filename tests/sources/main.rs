@@ -1,4 +1,4 @@
-//! What the sources promise beyond what the compiler checks: the architecture of `docs/architecture.md`, and the oldest Rust.
+//! What the sources promise beyond what the compiler checks: the architecture of `docs/architecture.md`.
 //!
 //! Each rule is shown a made-up tree that breaks it, and then the real one.
 
@@ -7,13 +7,7 @@
 mod rules;
 mod tree;
 
-use std::fs;
-use std::path::Path;
-
-use syn::visit::{self, Visit};
-use syn::{Expr, ExprBinary};
-
-use tree::{Tree, rust_files};
+use tree::Tree;
 
 /// Files above 500 lines before their tests, and functions above 70 as `file: name`, each with its reason.
 const LONG: &[(&str, &str)] = &[];
@@ -132,36 +126,4 @@ fn no_type_has_more_than_25_methods_or_any_in_another_file() {
     let found = ["agent/mod.rs: A has 26 methods", "sys/mod.rs: B is defined elsewhere"];
     assert_eq!(rules::big_or_scattered_types(&broken), found);
     assert_eq!(rules::big_or_scattered_types(&Tree::of_the_crate()), NOTHING);
-}
-
-/// Counts the conditions that join a `let` with something else.
-#[derive(Default)]
-struct LetChains(usize);
-
-impl<'ast> Visit<'ast> for LetChains {
-    fn visit_expr_binary(&mut self, expression: &'ast ExprBinary) {
-        let has_let = [&expression.left, &expression.right].iter().any(|side| matches!(***side, Expr::Let(_)));
-        self.0 += usize::from(has_let);
-        visit::visit_expr_binary(self, expression);
-    }
-}
-
-fn let_chains(text: &str) -> usize {
-    let mut found = LetChains::default();
-    found.visit_file(&syn::parse_file(text).unwrap());
-    found.0
-}
-
-/// Cargo.toml says Rust 1.85; `let` chains came with 1.88, and no lint of clippy's names them.
-#[test]
-fn the_sources_have_no_let_chains() {
-    let within = |condition: &str| let_chains(&format!("fn f() {{ if {condition} {{}} }}"));
-    assert_eq!(within("let Some(a) = b.filter(|c| d && e)"), 0);
-    assert_eq!(within("f && matches!(g, Some(_) if h)"), 0);
-    assert_eq!(within("a && let Some(b) = c"), 1);
-    assert_eq!(within("let Some(b) = c && d && e"), 1);
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for file in ["src", "tests"].iter().flat_map(|directory| rust_files(&root.join(directory))) {
-        assert_eq!(let_chains(&fs::read_to_string(&file).unwrap()), 0, "{} needs Rust 1.88", file.display());
-    }
 }

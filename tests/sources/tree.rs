@@ -33,7 +33,7 @@ struct Names {
 /// All files of the library, by their modules.
 pub(crate) struct Tree(pub(crate) BTreeMap<Name, Source>);
 
-pub(crate) fn rust_files(directory: &Path) -> Vec<PathBuf> {
+fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let of = |path: PathBuf| match path.is_dir() {
         true => rust_files(&path),

@@ -6,7 +6,7 @@ runs:
   steps:
     - shell: bash
       env:
-        VERSION: 1.95.0
+        VERSION: 1.100.1
       # The lab runs as root, who has no rustup. So the toolchain's own programs are named too.
       run: |
         rustup toolchain install "$VERSION" --profile minimal --component clippy,rustfmt
