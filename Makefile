@@ -35,13 +35,13 @@
 ##   lab-down         removes the lab, except its cached root image
 ##
 ## Releasing (root, Debian)
-##   packages         deb and rpm for amd64 and arm64, from glibc 2.28, in target/portable/packages
+##   packages         deb and rpm from glibc 2.28, in target/portable/packages; for arm64 too, if rustup has that target
 ##   test-packages    checks them with lintian, rpmlint and rpm, and that a second build is identical
 ##   test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL; ROWS picks some
 ##                    (needs micromamba)
 ##   dist             the sources with all libraries, in target/portable/dist
 ##   test-dist        builds deb and rpm from those sources
-##   cross            binaries for arm64, ppc64le and s390x, tried under an emulator
+##   cross            binaries for those of arm64, ppc64le and s390x that rustup has, tried under an emulator
 
 PREFIX ?= /usr
 DESTDIR ?=

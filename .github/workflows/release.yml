@@ -21,6 +21,7 @@ jobs:
       - name: The tag is the version of the sources
         run: test "$GITHUB_REF_NAME" = "v$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)"
       - uses: ./.github/actions/rust
+      - run: rustup target add aarch64-unknown-linux-gnu
       - run: sudo env "PATH=$RUST_BIN:$PATH" make test-packages "LAB_MIRROR=$LAB_MIRROR"
       - uses: actions/upload-artifact@v4
         with:

@@ -19,8 +19,13 @@ GLIBC = $(word 3,$($*))
 BUILT = $(CARGO_TARGET_DIR)/$(TRIPLE)/release
 OPTIONS = --frozen --package pgbaton --target $(TRIPLE).$(GLIBC)
 
+# The goals $(1)-ARCHITECTURE, or skipped-ARCHITECTURE where Rust's standard library for it is not installed.
+goals = $(foreach it,$(2),$(if $(wildcard /opt/rust/lib/rustlib/$(word 1,$($(it)))-unknown-linux-gnu),$(1),skipped)-$(it))
+skipped-%:
+	@echo "make: SKIPPED $*; it needs: rustup target add $(TRIPLE)" >&2
+
 .PHONY: packages no-packages check dist test-dist cross
-packages: no-packages $(PACKED:%=packages-%)
+packages: no-packages $(call goals,packages,$(PACKED))
 	cd $(OUT) && sha256sum -- * >SHA256SUMS
 
 no-packages:
@@ -56,7 +61,7 @@ dist:
 test-dist: dist
 	tests/release/from-source /build/dist/$(NAME).tar.gz
 
-cross: $(FOREIGN:%=cross-%)
+cross: $(call goals,cross,$(FOREIGN))
 
 # The other rooms' tests are about this kernel's processes and files, which an emulator does not show as they are.
 cross-%: export QEMU_LD_PREFIX = /usr/$(word 1,$($*))-linux-gnu
