@@ -18,7 +18,7 @@
 ##   lab-scenarios    all scenarios; SCENARIOS="a b" picks some, SHORT=1 those of make test;
 ##                    LABS=2 run at once, SHARDS=3/8 runs one share, RESUME=1 skips what has passed
 ##   transcripts      runs the scenarios that the manual has transcripts of, and rewrites those
-##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
+##   lab-upgrades     upgrades a running cluster from the previous release, and downgrades it again
 ##   lab-faults       20 random faults of a fixed seed
 ##   lab-campaigns    all campaigns of make test-long, and the scenarios that only repeat others
 ##   campaign         random faults: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
@@ -167,7 +167,6 @@ test-long: lab-ready
 	@$(MAKE) --no-print-directory test-properties
 	@$(MAKE) --no-print-directory lab-scenarios
 	@$(LAB) advice
-	@$(MAKE) --no-print-directory lab-upgrades RELEASES="$(filter-out $(RELEASED),$(RELEASES))"
 	@$(MAKE) --no-print-directory lab-campaigns
 
 .PHONY: lab-campaigns
@@ -292,15 +291,13 @@ campaign-lasting: lab-ready
 			LAB_ROUND=$$round $(LAB) scenario --install $(DEB) $(CLUSTERS:%=lasting_fault_of_%) || status=1; \
 		done; $(LAB) down; exit $$status
 
-# The commits that clusters may be running, the newest first. The scenarios that upgrade begin with RELEASED; only they need
-# git's history. Each commit is built once, and without LTO, which would take minutes.
-RELEASES = a5bb09aa338583b34dc3f1be4ccf1f0ee7d4b6e5 af1617cc74aa71be29524e55beb347be57af769a \
-	ad022d19ffc1a24251210d36f01d1c60ef3d5c6b d3ef7e23110d4540355e9fad940bb91bfb5b0d55 \
-	3632df2c2b597c2b4682ab4416b1ab9ba7eb079c 5096902f17f17606f9c1714178570f84397e8f85 \
-	1f3711a0e99edf11011e85782693ac10e56e0419 7e316e0ab39c53f4b74e434fd55429ee673513ea
-RELEASED = $(firstword $(RELEASES))
+# The previous release. The scenarios that upgrade begin with it; only they need git's history. It is built once, and
+# without LTO, which would take minutes.
+RELEASED = a5bb09aa338583b34dc3f1be4ccf1f0ee7d4b6e5
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
-UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade upgrade_with_a_backlog sync_upgrade sync_default_upgrade sync_default_upgrade_with_own_setting sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes drain_a_released_node,$(SCENARIOS)),$(if $(SHORT),,yes))
+UPGRADE_SCENARIOS = upgrade_and_downgrade upgrade_with_a_backlog sync_upgrade sync_default_upgrade \
+	sync_default_upgrade_with_own_setting pgbouncer_beside_released_nodes drain_a_released_node
+UPGRADES = $(if $(SCENARIOS),$(filter $(UPGRADE_SCENARIOS) sync_monitor_costs_what_it_did,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
 	@test -f $(RELEASED_TREE)/*.deb || CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
@@ -308,8 +305,7 @@ lab-released:
 
 .PHONY: lab-upgrades
 lab-upgrades:
-	@for release in $(RELEASES); do \
-		$(MAKE) --no-print-directory lab-scenarios RELEASED=$$release SCENARIOS="upgrade_and_downgrade sync_upgrade" || exit 1; done
+	@$(MAKE) --no-print-directory lab-scenarios SCENARIOS="$(UPGRADE_SCENARIOS)"
 
 # SCENARIOS="cold_start ..." runs these only, and EXCEPT leaves some out; `$(LAB) scenario --list` names them.
 # Each of the SHARDS gets a lab, and all run at once: a scenario waits much of its time.

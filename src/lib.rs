@@ -1,22 +1,131 @@
 //! pgbaton: PostgreSQL high availability under Pacemaker.
 //!
-//! [`agent`] has the OCF actions, and [`operator`] the administrator's commands. Both get their facts from [`survey`],
-//! leave decisions to [`policy`], and act through [`instance`] and [`cluster`]. `docs/architecture.md` describes the
+//! `agent` has the OCF actions, and `operator` the administrator's commands. Both get their facts from `survey`,
+//! leave decisions to `policy`, and act through `instance` and `cluster`. `docs/architecture.md` describes the
 //! layers, follows a promotion and a rejoin through the code, and says where a change goes.
 
-pub mod agent;
-pub mod cluster;
-mod compat;
-pub mod instance;
-pub mod ocf;
-pub mod operator;
-pub mod parameters;
-pub mod policy;
+mod agent;
+mod cluster;
+mod instance;
+pub mod internals;
+mod ocf;
+mod operator;
+mod parameters;
+mod policy;
 mod secret_names;
-pub mod survey;
-pub mod sys;
-pub mod types;
+mod survey;
+mod sys;
+mod types;
 
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use agent as action;
+use std::ffi::{OsStr, OsString};
+
+use crate::ocf::{Environment, report};
+use crate::operator::Invocation;
+use crate::types::Failure;
+
+/// The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for administrators.
+pub fn main() {
+    std::panic::set_hook(Box::new(|panic| {
+        let place = panic.location().map_or(String::new(), |at| format!(" at {}:{}", at.file(), at.line()));
+        report(&Failure::generic(format!("internal error{place}, please report it: {panic}")));
+        std::process::exit(1);
+    }));
+    sys::exit(exit_code());
+}
+
+/// The OCF side is parsed by hand: an unknown action must exit 3, and clap's usage errors exit 2, which
+/// Pacemaker reads as "wrong arguments".
+fn exit_code() -> i32 {
+    let mut arguments = std::env::args_os().skip(1);
+    let first = arguments.next().unwrap_or_default();
+    if let Some(worker) = Worker::named(&first, &mut arguments) {
+        return worker.run();
+    }
+    let asks_for_help = std::env::args_os().nth(2).is_some_and(|word| word == "--help" || word == "-h");
+    if first == "ocf" && !asks_for_help {
+        // As the interpreter of the entry in `resource.d` it gets that file's path first (execve(2)).
+        let mut arguments = arguments.peekable();
+        arguments.next_if(|word| word.as_encoded_bytes().contains(&b'/'));
+        let word = arguments.next().unwrap_or_default();
+        return ocf(&word.to_string_lossy());
+    }
+    match Invocation::parse() {
+        Ok(invocation) => invocation.run(ocf, |ticket| Worker::Rejoin { ticket }.run()),
+        Err(exit) => exit as i32,
+    }
+}
+
+/// Every process that pgbaton starts for work that outlasts an action or a command.
+enum Worker {
+    /// Rewinds or clones the instance, or archives its WAL, as the instance's system user.
+    Rejoin { ticket: u64 },
+    /// Has a standby connect to the primary of a new timeline.
+    Reconnect { timeline: String },
+    /// Wakes the clients of the last primary.
+    WakeClients,
+    /// Resumes or reconnects PgBouncer, or runs the checkpoint before its pause.
+    Pgbouncer,
+    /// Takes a standby's step of a major upgrade.
+    UpgradeNode,
+}
+
+impl Worker {
+    /// The worker that the `first` argument names. `rejoin` is left to the parser, which has it as a hidden command.
+    fn named(first: &OsStr, rest: &mut impl Iterator<Item = OsString>) -> Option<Worker> {
+        let is_from_agent = || std::env::var_os("OCF_RESOURCE_INSTANCE").is_some();
+        match first.to_str()? {
+            "reconnect" if is_from_agent() => {
+                Some(Worker::Reconnect { timeline: rest.next().unwrap_or_default().to_string_lossy().into_owned() })
+            }
+            "wake-clients" if is_from_agent() => Some(Worker::WakeClients),
+            "pgbouncer" => Some(Worker::Pgbouncer),
+            "upgrade-node" => Some(Worker::UpgradeNode),
+            _ => None,
+        }
+    }
+
+    /// Returns the exit code.
+    fn run(self) -> i32 {
+        let environment = Environment::of_this_process();
+        let mut code = 0;
+        match self {
+            Worker::Rejoin { ticket } => {
+                if let Err(failure) = agent::rejoin(&environment, ticket) {
+                    log::error!("rejoin failed: {failure}");
+                    code = 1;
+                }
+            }
+            Worker::Reconnect { timeline } => agent::reconnect(&environment, &timeline),
+            Worker::WakeClients => agent::wake_clients(&environment),
+            Worker::Pgbouncer => return operator::pgbouncer_worker() as i32,
+            Worker::UpgradeNode => return operator::upgrade_worker() as i32,
+        }
+        sys::flush_log();
+        code
+    }
+}
+
+fn ocf(word: &str) -> i32 {
+    let environment = Environment::of_this_process();
+    let answered = sys::apart(agent::patience(&environment), || act(word, &environment));
+    answered.unwrap_or_else(|why| {
+        let failure = Failure::generic(why);
+        report(&failure);
+        failure.code().number()
+    })
+}
+
+fn act(word: &str, environment: &Environment) -> i32 {
+    match agent::run(word, environment) {
+        Ok(code) => {
+            sys::flush_log();
+            code.number()
+        }
+        Err(failure) => {
+            log::error!("{word} failed: {failure}");
+            sys::flush_log();
+            report(&failure);
+            failure.code().number()
+        }
+    }
+}

@@ -27,13 +27,12 @@ jobs:
           - lab-scenarios SHARDS=4/6
           - lab-scenarios SHARDS=5/6
           - lab-scenarios SHARDS=6/6
-          - lab-upgrades
           - lab-campaigns
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          # The upgrades build earlier releases.
+          # The upgrades build the previous release.
           fetch-depth: 0
       - uses: ./.github/actions/rust
       - uses: mamba-org/setup-micromamba@v2

@@ -8,7 +8,6 @@ use crate::cluster::Cluster;
 use crate::instance::Instance;
 use crate::instance::process::progress;
 use crate::ocf::Request;
-use crate::policy::reason_kind::Reason;
 use crate::policy::site::facts::StandbySite;
 use crate::policy::sync::default::Verdict;
 use crate::survey::directory::Directory;
@@ -45,15 +44,13 @@ pub(super) fn print(text: &str) -> Outcome {
 /// Everything that an action works with. Every step takes it first, as `cx`.
 #[derive(Debug)]
 pub(super) struct Context {
-    pub(crate) request: Request,
-    pub(crate) node: Node,
-    pub(crate) notes: Notebook,
+    pub request: Request,
+    pub node: Node,
+    pub notes: Notebook,
     /// Set once this action knows which of two sites this is.
-    pub(crate) site: OnceLock<Site>,
-    /// Its kind is published if the action fails with it.
-    pub(crate) last_refusal: Mutex<Option<Reason>>,
+    pub site: OnceLock<Site>,
     /// What an unset `sync` means for this server, once this action has asked.
-    pub(crate) sync_default: Mutex<Option<Result<Verdict, Failure>>>,
+    pub sync_default: Mutex<Option<Result<Verdict, Failure>>>,
 }
 
 /// One of two sites.
@@ -66,38 +63,31 @@ pub(super) enum Site {
 
 impl Context {
     /// The context of a request, with a deadline a little before Pacemaker's.
-    pub(crate) fn new(request: Request) -> Self {
+    pub fn new(request: Request) -> Self {
         let deadline = Deadline::after(request.meta.timeout.saturating_sub(reserve(request.meta.timeout)));
         let node = Node::new(&request.resource, &request.parameters, request.meta.node.clone(), deadline);
         node.remarks().iter().for_each(|remarks| remarks.pass_to(|remark| log::warn!("{remark}")));
         let notes = Notebook::new(&request.run_directory, &request.resource);
-        Self {
-            node,
-            notes,
-            request,
-            site: OnceLock::new(),
-            last_refusal: Mutex::new(None),
-            sync_default: Mutex::new(None),
-        }
+        Self { node, notes, request, site: OnceLock::new(), sync_default: Mutex::new(None) }
     }
 
-    pub(crate) fn instance(&self) -> &Instance {
+    pub fn instance(&self) -> &Instance {
         &self.node.instance
     }
 
-    pub(crate) fn cluster(&self) -> &Cluster {
+    pub fn cluster(&self) -> &Cluster {
         &self.node.cluster
     }
 
-    pub(crate) fn deadline(&self) -> Deadline {
+    pub fn deadline(&self) -> Deadline {
         self.node.deadline
     }
 
-    pub(crate) fn has_other_site(&self) -> bool {
+    pub fn has_other_site(&self) -> bool {
         self.request.in_cluster() && self.request.parameters.has_other_site()
     }
 
-    pub(crate) fn standby_site(&self) -> Option<&StandbySite> {
+    pub fn standby_site(&self) -> Option<&StandbySite> {
         match self.site.get()? {
             Site::Standby(site) => Some(site),
             Site::Active => None,
@@ -105,18 +95,18 @@ impl Context {
     }
 
     /// Whether the transition promotes this node.
-    pub(crate) fn is_candidate(&self) -> bool {
+    pub fn is_candidate(&self) -> bool {
         self.node.name().is_ok_and(|own| self.request.notification.promote.contains(&own))
     }
 
     /// Whether Pacemaker knows of no primary but this node. If there are several, the current scores decide which
     /// stays.
-    pub(crate) fn is_the_only_primary(&self, own: &NodeName) -> bool {
+    pub fn is_the_only_primary(&self, own: &NodeName) -> bool {
         matches!(&self.request.notification.promoted[..], [one] if one == own)
     }
 
     /// Whether the running postmaster is the one that the agent has promoted, or has found to be the cluster's primary.
-    pub(crate) fn runs_promoted_server(&self) -> bool {
+    pub fn runs_promoted_server(&self) -> bool {
         let promoted = self.notes.load().origin.promoted_server();
         promoted.is_some() && promoted == progress::postmaster_identity(self.instance())
     }
@@ -124,35 +114,35 @@ impl Context {
 
 /// The surveys of this node. None reads anything until it is asked.
 impl Context {
-    pub(crate) fn comparison(&self) -> Comparison<'_> {
+    pub fn comparison(&self) -> Comparison<'_> {
         Comparison::new(&self.node).at(self.standby_site())
     }
 
-    pub(crate) fn count(&self) -> Count<'_> {
+    pub fn count(&self) -> Count<'_> {
         Count::new(&self.node)
     }
 
-    pub(crate) fn directory(&self) -> Directory<'_> {
+    pub fn directory(&self) -> Directory<'_> {
         Directory::new(&self.node)
     }
 
-    pub(crate) fn peers(&self) -> Peers<'_> {
+    pub fn peers(&self) -> Peers<'_> {
         Peers::new(&self.node)
     }
 
-    pub(crate) fn positions(&self) -> Positions<'_> {
+    pub fn positions(&self) -> Positions<'_> {
         Positions::new(&self.node)
     }
 
-    pub(crate) fn primaries(&self) -> Primaries<'_> {
+    pub fn primaries(&self) -> Primaries<'_> {
         Primaries::new(&self.node).at(self.standby_site())
     }
 
-    pub(crate) fn records(&self) -> Records<'_> {
+    pub fn records(&self) -> Records<'_> {
         Records::new(&self.node)
     }
 
-    pub(crate) fn timelines(&self) -> Timelines<'_> {
+    pub fn timelines(&self) -> Timelines<'_> {
         Timelines::new(&self.node)
     }
 }

@@ -34,7 +34,7 @@ struct Withdrawing {
 /// stuck, record the final position, and start as a standby, unless a virtual address has to leave first. Meanwhile,
 /// withdraw what the primary published. A server that is recovering or shutting down is dealt with first, and the state
 /// is then observed again.
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     let time = cx.deadline().remaining();
     let mut pace = Pace::up_to(Duration::from_millis(50));
     let mut elsewhere = None;

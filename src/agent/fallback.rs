@@ -2,7 +2,7 @@
 
 use crate::survey::node::Fact;
 
-pub(crate) trait Fallback<T> {
+pub trait Fallback<T> {
     /// The fact, or `None` after a warning.
     fn known(self) -> Option<T>;
 

@@ -26,13 +26,11 @@ use steps::change::requests;
 use steps::pgbouncer;
 use steps::report::reason_kind;
 pub use workers::rejoin;
-#[doc(hidden)]
 pub use workers::{reconnect, wake_clients};
 
 /// Runs the action that Pacemaker asked for by `word`.
 ///
-/// # Errors
-/// When the action fails or is unknown; the failure has the exit code and the reason.
+/// Fails when the action fails or is unknown; the failure has the exit code and the reason.
 pub fn run(word: &str, environment: &Environment) -> Outcome {
     let action = word.parse().map_err(|()| unknown_action(word))?;
     match action {
@@ -77,7 +75,6 @@ fn act(cx: &mut Context, action: Action) -> Outcome {
 }
 
 /// How long to wait for an action. It returns before that unless it hangs.
-#[must_use]
 pub fn patience(environment: &Environment) -> Duration {
     let timeout = Meta::read(environment).timeout;
     timeout.saturating_sub(reserve(timeout) / 4).max(Duration::from_secs(1))

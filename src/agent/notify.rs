@@ -18,7 +18,7 @@ use crate::policy::sync::plan::Occasion;
 use crate::sys::concurrently;
 use crate::types::{ExitCode, Timeline};
 
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     log::debug!("notified of {:?}", cx.request.notification);
     let Some((moment, operation)) = cx.request.notification.event else { return Ok(ExitCode::Success) };
     if moment == Moment::Post {

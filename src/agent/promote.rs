@@ -34,7 +34,7 @@ enum Recovery {
 
 /// A last primary that has stayed down for its unlogged tables is started as a primary, if the election allows that.
 /// Any other instance is promoted.
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     let has_resumed = resumption::resume(cx).inspect_err(|_| poll::stop_waiting_for_new_votes(cx))?;
     if has_resumed { Ok(ExitCode::Success) } else { start_and_promote(cx) }
 }

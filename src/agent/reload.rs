@@ -13,7 +13,7 @@ use crate::types::{ExitCode, Role, State};
 ///
 /// It never fails: Pacemaker would restart the instance, on all nodes for one mistyped value. Whether the server is
 /// well is for that monitor to say.
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     cx.request.parameters.complaints().iter().for_each(|complaint| log::warn!("{complaint}"));
     if !cx.request.in_cluster() {
         return Ok(ExitCode::Success);

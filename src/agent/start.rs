@@ -17,7 +17,7 @@ use crate::types::ExitCode;
 /// Brings the instance up as a standby. Disqualifies the node if it ran unmonitored, resets the notes of the last
 /// run, and launches the server, after a rewind or clone if needed. Meanwhile the node stands for election if there
 /// is no primary. Finally, stops an instance of another database cluster, or follows the promoted node.
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     if !cx.request.in_cluster() {
         return startup::become_standby(cx, Check::Configuration).map(|()| ExitCode::Success);
     }

@@ -16,7 +16,7 @@ use crate::types::ExitCode;
 /// Terminates a rejoin worker and stops the server, by force if needed. Then records the final position for the
 /// next election, and withdraws what this node published. Fails, which leads to fencing, only if the worker or the
 /// server cannot be stopped.
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     supervisor::end_worker(cx.instance(), cx.deadline())?;
     let withdrawing = slots::begin_withdrawing_hold(cx);
     if cx.request.in_cluster() {

@@ -17,7 +17,7 @@ use crate::types::{ExitCode, Follow};
 
 /// Checks the installation, the parameters and then the server's settings. Each problem is logged, and all of them
 /// are in the exit reason. If there are none, it prints advice on setups that work but are risky.
-pub(crate) fn run(cx: &Context) -> Outcome {
+pub fn run(cx: &Context) -> Outcome {
     let (node, session) = (&cx.node, session_for_sync(cx));
     let of_instance = requirements::all_complaints(node, session.as_ref());
     let failures = [checks::check_clone(cx), node.parameters.complaints(), of_instance].concat();

@@ -9,9 +9,6 @@ use crate::policy::rejoin::discard::Disposal;
 use crate::types::Failure;
 
 /// Runs the rewind or clone described by the marker, or has the WAL that is set aside archived.
-///
-/// # Errors
-/// When the rejoin does not complete.
 pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
     let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, "rejoin");
@@ -21,11 +18,10 @@ pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
     }
     let discards = environment.get(worker::DISCARD) == Some(ticket.to_string().as_str());
     let wish = if discards { Disposal::Discard } else { Disposal::KeepAside };
-    worker::work_with(&request.parameters, &request.resource, ticket, wish)
+    worker::work(&request.parameters, &request.resource, ticket, wish)
 }
 
 /// Has a standby connect to the primary of this new timeline. This is a separate process, which a notification starts.
-#[doc(hidden)]
 pub fn reconnect(environment: &Environment, timeline: &str) {
     let (Ok(request), Ok(timeline)) = (Request::read(environment), timeline.parse()) else { return };
     start_log(&request, "reconnect");
@@ -36,7 +32,6 @@ pub fn reconnect(environment: &Environment, timeline: &str) {
 }
 
 /// Wakes the clients of the last primary. This is a separate process, which a promotion starts.
-#[doc(hidden)]
 pub fn wake_clients(environment: &Environment) {
     let Ok(request) = Request::read(environment) else { return };
     start_log(&request, "wake-clients");

@@ -4,23 +4,23 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::cib::{Cib, Index, pairs};
-use super::xml::Element;
 use crate::policy::address::{self, Kind, Limit, Part};
 use crate::policy::lifecycle::deferred_start::Stop;
 use crate::policy::overview::definition::Definition;
+use crate::types::Element;
 use crate::types::{NodeName, is_false, is_true, pacemaker_timeout};
 
 /// Pacemaker's own.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Every primitive that is an address or a part of one, whatever it serves.
-pub(crate) fn all(cib: &Cib) -> Vec<Part> {
+pub fn all(cib: &Cib) -> Vec<Part> {
     let index = Index::of(&cib.root);
     cib.root.all("primitive").into_iter().filter_map(|primitive| part(&index, primitive)).collect()
 }
 
 /// Those that go with the primary.
-pub(crate) fn of_primary(cib: &Cib, definition: &Definition) -> Vec<Part> {
+pub fn of_primary(cib: &Cib, definition: &Definition) -> Vec<Part> {
     let of_site: Option<IpAddr> = definition.parameters().site_address.parse().ok();
     let index = Index::of(&cib.root);
     let mut parts: Vec<_> = definition.dependents.iter().filter_map(|id| part(&index, index.get(id)?)).collect();
@@ -29,12 +29,12 @@ pub(crate) fn of_primary(cib: &Cib, definition: &Definition) -> Vec<Part> {
 }
 
 /// The IP addresses that go with the primary.
-pub(crate) fn ips_of_primary(cib: &Cib, definition: &Definition) -> Vec<IpAddr> {
+pub fn ips_of_primary(cib: &Cib, definition: &Definition) -> Vec<IpAddr> {
     address::ips(&of_primary(cib, definition))
 }
 
 /// How far the stops of these resources are on that node.
-pub(crate) fn stop_on(cib: &Cib, node: &NodeName, resources: &[String]) -> Stop {
+pub fn stop_on(cib: &Cib, node: &NodeName, resources: &[String]) -> Stop {
     let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node.as_str());
     let operations: Vec<_> = states.flat_map(|state| state.all("lrm_rsc_op")).collect();
     let stops: Vec<_> = operations.into_iter().filter(|op| op.get("operation") == "stop").collect();
@@ -53,7 +53,7 @@ pub(crate) fn stop_on(cib: &Cib, node: &NodeName, resources: &[String]) -> Stop 
 }
 
 /// Whether this primitive, group or clone holds nothing but addresses.
-pub(crate) fn is_only_addresses<'a>(index: &Index<'a>, resource: &'a Element) -> bool {
+pub fn is_only_addresses<'a>(index: &Index<'a>, resource: &'a Element) -> bool {
     resource.all("primitive").into_iter().all(|primitive| kind(index, primitive).is_some_and(Kind::is_known))
 }
 

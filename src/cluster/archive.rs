@@ -10,21 +10,21 @@ use crate::policy::archive::files::WalSet;
 use crate::sys::{Deadline, Running};
 use crate::types::NodeName;
 
-pub(crate) fn read_extents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Extent)>, ClusterError> {
+pub fn read_extents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Extent)>, ClusterError> {
     attributes::values(cluster, &ARCHIVED, deadline)
 }
 
 /// `None` withdraws this node's extent.
-pub(crate) fn begin_publishing_extent(cluster: &Cluster, extent: Option<&Extent>) -> Result<Running, ClusterError> {
+pub fn begin_publishing_extent(cluster: &Cluster, extent: Option<&Extent>) -> Result<Running, ClusterError> {
     attributes::begin_setting(cluster, &ARCHIVED, extent, None)
 }
 
-pub(crate) fn read_offers(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, WalSet)>, ClusterError> {
+pub fn read_offers(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, WalSet)>, ClusterError> {
     attributes::values(cluster, &UNARCHIVED, deadline)
 }
 
 /// An empty set withdraws this node's offer.
-pub(crate) fn publish_offer(cluster: &Cluster, files: &WalSet, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish_offer(cluster: &Cluster, files: &WalSet, deadline: Deadline) -> Result<(), ClusterError> {
     let value = if files.is_empty() { None } else { Some(files) };
     complete(attributes::begin_setting(cluster, &UNARCHIVED, value, None), deadline)
 }

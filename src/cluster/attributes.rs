@@ -96,9 +96,6 @@ fn read(name: &str, nodes: &[&str], deadline: Deadline) -> Result<Vec<Entry>, Cl
 
 /// Makes the attribute daemon write all its attributes to the cluster configuration again. When a controller dies, its
 /// node's attributes are removed there without the daemon noticing (seen with 2.1.5).
-///
-/// # Errors
-/// When the daemon does not answer.
 pub fn resend(deadline: Deadline) -> Result<(), ClusterError> {
     Ok(Program::new("attrd_updater").arg("-R").run(bounded(deadline)).map(drop)?)
 }

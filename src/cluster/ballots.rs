@@ -134,9 +134,6 @@ fn nodes(list: &str) -> Result<Vec<NodeName>, ()> {
 }
 
 /// The ballots of all nodes. One in a newer format is a [`Ballot::Unreadable`].
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballot)>, ClusterError> {
     let mut ballots = Vec::new();
     for entry in attributes::texts(cluster, &BALLOT, deadline)? {
@@ -148,25 +145,16 @@ pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, 
 }
 
 /// Publishes this node's ballot.
-///
-/// # Errors
-/// When the attribute daemon does not accept it.
 pub fn publish(cluster: &Cluster, ballot: &Ballot, deadline: Deadline) -> Result<(), ClusterError> {
     complete(begin_publishing(cluster, Some(ballot)), deadline)
 }
 
 /// Starts publishing this node's ballot, for a caller that has other work meanwhile. `None` withdraws it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_publishing(cluster: &Cluster, ballot: Option<&Ballot>) -> Result<Running, ClusterError> {
     attributes::begin_setting(cluster, &BALLOT, ballot, None)
 }
 
 /// Discards the ballots of these nodes in parallel, before a promotion makes them stale.
-///
-/// # Errors
-/// When one of them cannot be discarded.
 pub fn discard(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
     attributes::set_on_each(cluster, &BALLOT, None, nodes, deadline).into_iter().collect()
 }

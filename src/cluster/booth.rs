@@ -11,7 +11,7 @@ const CONFIGURATIONS: &str = "/etc/booth";
 
 /// What becomes of a ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub enum Change {
     /// While a site cannot be reached, booth delays this until the ticket would have expired there.
     Grant,
     /// Without that delay. booth still refuses a ticket that it knows to be another site's.
@@ -22,7 +22,7 @@ pub(crate) enum Change {
 
 /// The booth that manages a ticket.
 #[derive(Debug)]
-pub(crate) struct Booth {
+pub struct Booth {
     file: PathBuf,
     /// This cluster's address among its sites. booth would guess by the subnet, which both sites may share.
     site: Option<String>,
@@ -30,7 +30,7 @@ pub(crate) struct Booth {
 
 impl Booth {
     /// By the configuration on this node that names the ticket.
-    pub(crate) fn of(ticket: &str, cib: &Cib) -> Option<Self> {
+    pub fn of(ticket: &str, cib: &Cib) -> Option<Self> {
         let files = fs::read_dir(CONFIGURATIONS).ok()?.flatten().map(|entry| entry.path());
         files.filter(|file| file.extension().is_some_and(|it| it == "conf")).find_map(|file| {
             let text = read_text(&file).ok()?;
@@ -39,7 +39,7 @@ impl Booth {
         })
     }
 
-    pub(crate) fn set_ticket(&self, ticket: &str, change: Change, deadline: Deadline) -> Result<(), ProgramError> {
+    pub fn set_ticket(&self, ticket: &str, change: Change, deadline: Deadline) -> Result<(), ProgramError> {
         let words: &[&str] = match change {
             Change::Grant => &["grant"],
             Change::GrantAtOnce => &["grant", "-F"],

@@ -3,20 +3,19 @@
 
 mod index;
 
-pub(crate) use index::Index;
+pub use index::Index;
 pub(super) use index::role;
 
 use super::table::{PAUSED_BY, Place};
-use super::xml::Element;
-pub use super::xml::ON_DISK;
 use super::{Cluster, ClusterError, bounded, safety_records};
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::{Definition, Move, Pairs, Pause};
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError};
+use crate::types::Element;
 use crate::types::{Moment, Role, size};
 
 /// The most bytes of a CIB that the commands read. The agent never reads it whole.
-pub(crate) const LONGEST: u64 = 32 << 20;
+pub const LONGEST: u64 = 32 << 20;
 
 /// A copy of the CIB. Changing it changes nothing in the cluster.
 #[derive(Clone, Debug)]
@@ -27,16 +26,13 @@ pub struct Cib {
 
 impl Cib {
     /// Asks the running cluster.
-    ///
-    /// # Errors
-    /// When it does not answer.
     pub fn query(deadline: Deadline) -> Result<Self, ClusterError> {
         let text = Program::new("cibadmin").arg("--query").run(bounded(deadline))?;
         Self::read(&text).map_err(|why| ClusterError::Unreadable(format!("the output of cibadmin --query {why}")))
     }
 
     /// The error continues a sentence about the text.
-    pub(crate) fn read(text: &str) -> Result<Self, String> {
+    pub fn read(text: &str) -> Result<Self, String> {
         if text.len() as u64 > LONGEST {
             return Err(format!("has more than {}, the limit for a CIB", size(LONGEST)));
         }
@@ -47,13 +43,11 @@ impl Cib {
     }
 
     /// `None` if the text is no CIB.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::read(text).ok()
     }
 
     /// The ids of pgbaton's primitives.
-    #[must_use]
     pub fn resources(&self) -> Vec<&str> {
         let (index, all) = (Index::of(&self.root), self.root.all("primitive").into_iter());
         all.filter(|it| index.agent(it).get("provider") == "pgbaton").map(|it| it.get("id")).collect()
@@ -61,7 +55,6 @@ impl Cib {
 
     /// The name of a node, resource or constraint that is not safe in a command. Those become part of what is suggested
     /// to root, and a file may come from anybody.
-    #[must_use]
     pub fn odd_name(&self) -> Option<String> {
         let is_odd = |name: &&str| name.chars().any(|c| !c.is_alphanumeric() && !"_-.:#".contains(c));
         let mut found = None;
@@ -75,20 +68,18 @@ impl Cib {
     }
 
     /// A cluster property of any set.
-    #[must_use]
     pub fn property(&self, name: &str) -> Option<String> {
         Index::of(&self.root).properties().remove(name)
     }
 
     /// The permanent attributes of each node.
-    #[must_use]
     pub fn node_attributes(&self) -> Vec<(&str, Pairs)> {
         let (index, nodes) = (Index::of(&self.root), self.root.at("configuration/nodes/node").into_iter());
         nodes.map(|node| (node.get("uname"), index.pairs(node.at("instance_attributes")))).collect()
     }
 
     /// The numbers of Pacemaker's feature set, for each node that has published it.
-    pub(crate) fn feature_sets(&self) -> Vec<(String, Vec<u32>)> {
+    pub fn feature_sets(&self) -> Vec<(String, Vec<u32>)> {
         let of_node = |state: &Element| {
             let set = pairs(&state.at("transient_attributes/instance_attributes")).remove("#feature-set")?;
             Some((state.get("uname").to_owned(), set.split('.').map_while(|number| number.parse().ok()).collect()))
@@ -102,9 +93,6 @@ impl Cib {
     }
 
     /// What is on record about a resource. Damaged entries end up in the cluster's remarks.
-    ///
-    /// # Errors
-    /// When it cannot be parsed.
     pub fn durable(&self, cluster: &Cluster) -> Result<Durable, ClusterError> {
         let parts =
             ["configuration/crm_config", "configuration/nodes", "status/pgbaton"].map(|path| self.root.at(path));
@@ -114,7 +102,6 @@ impl Cib {
     }
 
     /// The definition of the primitive with this id, of whichever agent.
-    #[must_use]
     pub fn definition(&self, id: &str) -> Option<Definition> {
         let index = Index::of(&self.root);
         let primitive = index.get(id).filter(|it| it.tag == "primitive")?;
@@ -133,7 +120,6 @@ impl Cib {
     }
 
     /// Another copy, in which `change` has seen every element.
-    #[must_use]
     pub fn edited(&self, change: &mut dyn FnMut(&mut Element)) -> Self {
         let mut copy = self.clone();
         copy.root.edit(change);
@@ -146,14 +132,12 @@ impl Cib {
     }
 
     /// The template that a primitive is made from.
-    #[must_use]
     pub fn template(&self, primitive: &Element) -> Option<&Element> {
         let id = Some(primitive.get("template")).filter(|id| !id.is_empty())?;
         self.root.at("configuration/resources/template").into_iter().find(|template| template.get("id") == id)
     }
 
     /// The top-level resource that has this id, or a primitive with it.
-    #[must_use]
     pub fn outermost(&self, id: &str) -> Option<&Element> {
         let mut tops = self.root.at("configuration/resources").into_iter().flat_map(|list| &list.children);
         tops.find(|top| top.get("id") == id || top.all("primitive").iter().any(|it| it.get("id") == id))
@@ -161,7 +145,6 @@ impl Cib {
 }
 
 /// The pairs of these sets; the first one that has a name wins. Sets with a rule are left out.
-#[must_use]
 pub fn pairs(sets: &[&Element]) -> Pairs {
     let plain = sets.iter().rev().filter(|set| set.at("rule").is_empty()).flat_map(|set| set.at("nvpair"));
     plain.map(|pair| (pair.get("name").to_owned(), pair.get("value").to_owned())).collect()

@@ -8,13 +8,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use super::ON_DISK;
 use super::record::{configuration_xml, modify, property_tool, property_words, property_xml};
 use super::table::{CLAIM, CLAIM_COPY, CLAIM_EPOCH, RING};
-use super::xml::ON_DISK;
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Pace, Program, ms_since_boot, now, read_text};
 use crate::types::{Claim, NodeName, Rank, Recorded, SystemId, excerpt, is_false, listed};
+use crate::types::{Element, xml_document};
 
 /// Selects the epochs and copies of all resources.
 pub(super) const EPOCHS_AND_COPIES: &str =
@@ -69,15 +70,14 @@ fn text(system: SystemId, claim: &Claim) -> String {
 /// version wins, and that number comes first in it. A node that was cut off or has booted alone raises only `epoch`,
 /// however much it writes, and so cannot bring an older record back.
 ///
-/// # Errors
-/// When the write fails. It may still take effect.
+/// Fails when the write fails. It may still take effect.
 pub fn write(cluster: &Cluster, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), ClusterError> {
     write_at(cluster, admin_epoch(deadline)?.saturating_add(1), system, claim, deadline)
 }
 
 /// Writes the record, its epoch and their copy in one change. Pacemaker refuses to lower `admin_epoch`
 /// (`cib_perform_op`), so this cannot undo a later write.
-pub(crate) fn write_at(
+pub fn write_at(
     cluster: &Cluster,
     admin_epoch: u32,
     system: SystemId,
@@ -85,32 +85,29 @@ pub(crate) fn write_at(
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     let (pairs, status) = as_xml(cluster, admin_epoch, system, claim);
-    let configuration = configuration_xml(cluster, &pairs);
-    modify(&format!(r#"<cib admin_epoch="{admin_epoch}">{configuration}{status}</cib>"#), deadline)
+    let cib = Element::new("cib", &[("admin_epoch", &admin_epoch.to_string())]);
+    modify(&cib.with(configuration_xml(cluster, pairs)).with(status), deadline)
 }
 
 /// The properties of that change, and its status section.
-pub(super) fn as_xml(cluster: &Cluster, admin_epoch: u32, system: SystemId, claim: &Claim) -> (String, String) {
+pub(super) fn as_xml(cluster: &Cluster, admin_epoch: u32, system: SystemId, claim: &Claim) -> (Vec<Element>, Element) {
     let (record, [epoch_name, copy_name]) = (text(system, claim), epoch_and_copy_names(cluster));
     let pair = |name: &str, value: &str| property_xml(cluster, None, name, value);
     let copy = pair(&copy_name, &format!("{admin_epoch} {record}"));
-    let status = format!(r#"<status><pgbaton id="pgbaton.copies">{copy}</pgbaton></status>"#);
+    let status = Element::new("status", &[]).with(Element::new("pgbaton", &[("id", "pgbaton.copies")]).with(copy));
     // The DC warns of an element in the status that it does not know, unless the same write has changed the
     // configuration (`te_update_diff`). The time makes sure of that when only the copy is missing.
     let epoch = format!("{admin_epoch} {}", now().as_secs());
-    (pair(&name(cluster), &record) + &pair(&epoch_name, &epoch), status)
+    (vec![pair(&name(cluster), &record), pair(&epoch_name, &epoch)], status)
 }
 
-pub(crate) fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {
+pub fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {
     let xml = Program::new("cibadmin").args(["--query", "--xpath", "/cib", "--no-children"]).run(bounded(deadline))?;
-    let read = || roxmltree::Document::parse(&xml).ok()?.root_element().attribute("admin_epoch")?.parse().ok();
+    let read = || xml_document(&xml).ok()?.root_element().attribute("admin_epoch")?.parse().ok();
     read().ok_or(ClusterError::Output("cibadmin --query"))
 }
 
 /// Removes the record. Should an old one come back, it only adds refusals until the primary removes it again.
-///
-/// # Errors
-/// When the write fails.
 pub fn remove(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     let [epoch, copy] = epoch_and_copy_names(cluster);
     let path = format!("//nvpair[@name='{epoch}' or @name='{copy}']");
@@ -125,7 +122,6 @@ pub(super) fn remove_command(cluster: &Cluster) -> String {
 
 /// Waits until this node's disk has the record, and returns false if it does not by the deadline. A node without a copy
 /// of the configuration has nothing to wait for.
-#[must_use]
 pub fn await_on_disk(cluster: &Cluster, recorded: &Recorded, deadline: Deadline) -> bool {
     let mut pace = Pace::up_to(Duration::from_millis(50));
     while Path::new(ON_DISK).exists() && on_disk(cluster).as_ref() != Some(recorded) {
@@ -138,7 +134,7 @@ pub fn await_on_disk(cluster: &Cluster, recorded: &Recorded, deadline: Deadline)
 
 fn on_disk(cluster: &Cluster) -> Option<Recorded> {
     let xml = read_text(ON_DISK).ok()?;
-    let (document, name) = (roxmltree::Document::parse(&xml).ok()?, name(cluster));
+    let (document, name) = (xml_document(&xml).ok()?, name(cluster));
     let mut properties = document.descendants().find(|element| element.has_tag_name("crm_config"))?.descendants();
     let pair = properties.find(|pair| pair.attribute("name") == Some(name.as_str()));
     Some(pair.map_or(Recorded::Absent, |pair| parse(pair.attribute("value").unwrap_or_default())))
@@ -147,9 +143,6 @@ fn on_disk(cluster: &Cluster) -> Option<Recorded> {
 /// Whether Corosync delivers messages. While it has yet to notice a lost node, it holds them back, and Pacemaker still
 /// shows the old membership. The attribute daemon applies an update only when that has come round the ring
 /// (`attrd_client_update` in attrd_ipc.c).
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn ring_answers(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
     let token = ms_since_boot().to_string();
     complete(attributes::begin_setting(cluster, &RING, Some(&token), None), deadline)?;

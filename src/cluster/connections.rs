@@ -19,7 +19,7 @@ impl Codec for Connections {
 }
 
 /// Replaces the lists of these nodes.
-pub(crate) fn give_to(
+pub fn give_to(
     cluster: &Cluster,
     nodes: &[NodeName],
     list: &Connections,
@@ -29,7 +29,7 @@ pub(crate) fn give_to(
 }
 
 /// A node that has just booted has no list, and takes those of the others.
-pub(crate) fn given_to(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Connections, ClusterError> {
+pub fn given_to(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Connections, ClusterError> {
     if let Some(own) = attributes::value_of(cluster, &CONNECTIONS, node, deadline)? {
         return Ok(own);
     }
@@ -37,7 +37,7 @@ pub(crate) fn given_to(cluster: &Cluster, node: &NodeName, deadline: Deadline) -
 }
 
 /// The lists of all nodes together, since nothing tells which is the newest. They may be too long for one answer.
-pub(crate) fn given_to_any(cluster: &Cluster, deadline: Deadline) -> Result<Connections, ClusterError> {
+pub fn given_to_any(cluster: &Cluster, deadline: Deadline) -> Result<Connections, ClusterError> {
     let lists = attributes::values(cluster, &CONNECTIONS, deadline)?;
     Ok(Connections::merged(lists.into_iter().map(|(_, list)| list)))
 }

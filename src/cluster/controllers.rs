@@ -17,7 +17,7 @@ const PROMPT: Duration = Duration::from_millis(400);
 const LONGEST: Duration = Duration::from_millis(2500);
 
 /// Returns once all of them answer promptly, or after some seconds. Only speed depends on it, so it cannot fail.
-pub(crate) fn await_after_property() {
+pub fn await_after_property() {
     let (noticed, deadline) = (Deadline::after(NOTICING), Deadline::after(LONGEST));
     let nodes = members::present(deadline).unwrap_or_default();
     std::thread::sleep(noticed.remaining());

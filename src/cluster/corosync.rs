@@ -8,12 +8,9 @@ use crate::policy::setup::corosync::has_device;
 use crate::sys::{Deadline, Program};
 use crate::types::NodeName;
 
-pub(crate) const CONFIGURATION: &str = "/etc/corosync/corosync.conf";
+pub const CONFIGURATION: &str = "/etc/corosync/corosync.conf";
 
 /// Asks the daemon.
-///
-/// # Errors
-/// When it does not run here, or does not answer this user.
 pub fn read(deadline: Deadline) -> Known<Corosync> {
     let keys = map(&[], deadline)?;
     // The exit status tells whether there is quorum.
@@ -24,14 +21,14 @@ pub fn read(deadline: Deadline) -> Known<Corosync> {
 }
 
 /// The device in this node's configuration, whether Corosync runs or not.
-pub(crate) fn quorum_device() -> Option<QuorumDevice> {
+pub fn quorum_device() -> Option<QuorumDevice> {
     let file = std::fs::read_to_string(CONFIGURATION).ok().filter(|file| has_device(file))?;
     let host = file.lines().find_map(|line| line.trim().strip_prefix("host:")?.trim().parse().ok());
     Some(QuorumDevice { host })
 }
 
 /// `None` if Corosync does not tell, as to anybody but root.
-pub(crate) fn votes(here: &NodeName, deadline: Deadline) -> Option<Votes> {
+pub fn votes(here: &NodeName, deadline: Deadline) -> Option<Votes> {
     let status = Program::new("corosync-quorumtool").arg("-s").output(bounded(deadline)).ok()?;
     let client_runs = || Program::new("corosync-qdevice-tool").arg("-s").run(bounded(deadline)).is_ok();
     votes_in(&status.stdout, here, client_runs)

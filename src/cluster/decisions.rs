@@ -16,7 +16,7 @@ use crate::types::Decision;
 const MAX_BYTES: usize = 4800;
 
 /// Newest first.
-pub(crate) fn read(cib: &Cib, cluster: &Cluster) -> Vec<Decision> {
+pub fn read(cib: &Cib, cluster: &Cluster) -> Vec<Decision> {
     parse(&cib.property(&OVERRULED.name(&cluster.resource)).unwrap_or_default())
 }
 
@@ -29,7 +29,7 @@ pub(super) fn parse(text: &str) -> Vec<Decision> {
 
 /// The caller has the cluster's turn, so nobody else has added one since `cib` was read. A second call with the same
 /// `cib` replaces the entry of the first.
-pub(crate) fn add(cib: &Cib, cluster: &Cluster, decision: Decision, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn add(cib: &Cib, cluster: &Cluster, decision: Decision, deadline: Deadline) -> Result<(), ClusterError> {
     let mut all = read(cib, cluster);
     all.insert(0, decision);
     let tool = property_tool(cluster, &OVERRULED.name(&cluster.resource)).args(["--update", &OVERRULED.encode(&all)]);

@@ -5,16 +5,16 @@ use super::cib::{Cib, delete};
 use super::formats::{from_stored_words, stored_words};
 use super::safety_records::write_permanent;
 use super::table::{Codec, DRAINED, Decoded};
-use super::xml::Element;
 use super::{ClusterError, bounded, complete, scheduler};
 use crate::policy::overview::drain::Drain;
 use crate::sys::{Deadline, Program, ProgramError};
+use crate::types::Element;
 use crate::types::{Moment, NodeName};
 
 /// Pacemaker's switch for standby mode.
 const STANDBY: &str = "standby";
 
-pub(crate) fn read(cib: &Cib) -> Option<Drain> {
+pub fn read(cib: &Cib) -> Option<Drain> {
     match DRAINED.decode(&cib.property(&DRAINED.name(""))?) {
         Decoded::Value(drain) => Some(drain),
         Decoded::Newer(_) | Decoded::Unreadable | Decoded::Missing => None,
@@ -22,7 +22,7 @@ pub(crate) fn read(cib: &Cib) -> Option<Drain> {
 }
 
 /// Returns false if there is a drain on record already.
-pub(crate) fn create(drain: &Drain, deadline: Deadline) -> Result<bool, ClusterError> {
+pub fn create(drain: &Drain, deadline: Deadline) -> Result<bool, ClusterError> {
     // Tools that remove a property leave its set.
     delete(&format!("{}[not(nvpair)]", path()), deadline)?;
     let name = DRAINED.name("");
@@ -37,16 +37,16 @@ pub(crate) fn create(drain: &Drain, deadline: Deadline) -> Result<bool, ClusterE
 }
 
 /// Removes the record, unless it is about another node.
-pub(crate) fn remove(node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn remove(node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     delete(&path_if_about(node), deadline)
 }
 
-pub(crate) fn path_if_about(node: &NodeName) -> String {
+pub fn path_if_about(node: &NodeName) -> String {
     format!("{}[starts-with(nvpair/@value, \"{node};\")]", path())
 }
 
 /// The command that removes the record, whatever its text.
-pub(crate) fn remove_command() -> String {
+pub fn remove_command() -> String {
     format!("cibadmin --delete --xpath '{}'", path())
 }
 
@@ -55,12 +55,12 @@ fn path() -> String {
 }
 
 /// Begins or ends a standby mode that outlasts a reboot.
-pub(crate) fn set_standby_mode(node: &NodeName, is_on: bool, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn set_standby_mode(node: &NodeName, is_on: bool, deadline: Deadline) -> Result<(), ClusterError> {
     complete(write_permanent(STANDBY, node, is_on.then_some("on")), deadline)
 }
 
 /// A copy of the CIB with this node in standby mode.
-pub(crate) fn supposing_standby_mode(cib: &Cib, node: &NodeName) -> Cib {
+pub fn supposing_standby_mode(cib: &Cib, node: &NodeName) -> Cib {
     let pair = Element::new("nvpair", &[("id", "pgbaton-supposed-standby"), ("name", STANDBY), ("value", "on")]);
     let set = Element::new("instance_attributes", &[("id", "pgbaton-supposed"), ("score", "INFINITY")]).with(pair);
     cib.edited(&mut |element| {
@@ -71,7 +71,7 @@ pub(crate) fn supposing_standby_mode(cib: &Cib, node: &NodeName) -> Cib {
 }
 
 /// The primitives that run on this node, or are being started or stopped there.
-pub(crate) fn active_on(cib: &Cib, node: &NodeName, deadline: Deadline) -> Result<Vec<String>, ClusterError> {
+pub fn active_on(cib: &Cib, node: &NodeName, deadline: Deadline) -> Result<Vec<String>, ClusterError> {
     let status = scheduler::monitor(cib, deadline)?;
     if status.at("summary").is_empty() {
         return Err(ClusterError::Rejected("crm_mon"));

@@ -5,16 +5,16 @@ use std::time::Duration;
 use super::cib::Cib;
 use super::safety_records::write_permanent;
 use super::table::DRILL;
-use super::xml::Element;
 use super::{ClusterError, bounded, complete};
 use crate::sys::{Deadline, Program};
+use crate::types::Element;
 use crate::types::{NodeName, pacemaker_timeout};
 
 /// The default of `stonith-timeout`.
 const FENCING: Duration = Duration::from_secs(60);
 
 /// Returns when a device has reported success. Each gets as long as it would for a lost node.
-pub(crate) fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
+pub fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
     let time = |name: &str| {
         let value = cib.property(&format!("fencing-{name}")).or_else(|| cib.property(&format!("stonith-{name}")));
         value.as_deref().and_then(pacemaker_timeout)
@@ -27,7 +27,7 @@ pub(crate) fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
 }
 
 /// A node whose fencing is under way.
-pub(crate) fn pending(deadline: Deadline) -> Result<Option<String>, ClusterError> {
+pub fn pending(deadline: Deadline) -> Result<Option<String>, ClusterError> {
     let text = Program::new("stonith_admin").args(["--history", "*", "--output-as=xml"]).run(bounded(deadline))?;
     let history = Element::read(&text).map_err(|_| ClusterError::Output("stonith_admin"))?;
     let event = history.all("fence_event").into_iter().find(|event| event.get("status") == "pending");
@@ -35,6 +35,6 @@ pub(crate) fn pending(deadline: Deadline) -> Result<Option<String>, ClusterError
 }
 
 /// Sets the day of a node's last drill, or removes it.
-pub(crate) fn note(node: &NodeName, day: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn note(node: &NodeName, day: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
     complete(write_permanent(&DRILL.name(""), node, day), deadline)
 }

@@ -1,21 +1,20 @@
 //! What the fencer knows of its attempts to fence a node.
 
-use roxmltree::Document;
-
 use super::bounded;
 use crate::policy::overview::votes::FailedFencing;
 use crate::sys::{Deadline, Program};
 use crate::types::NodeName;
+use crate::types::xml_document;
 
 /// `None` if no attempt has failed, or if the fencer does not answer.
-pub(crate) fn failures(node: &NodeName, deadline: Deadline) -> Option<FailedFencing> {
+pub fn failures(node: &NodeName, deadline: Deadline) -> Option<FailedFencing> {
     let history = Program::new("stonith_admin").args(["--history", node.as_str(), "--verbose", "--output-as=xml"]);
     failures_in(&history.run(bounded(deadline)).ok()?)
 }
 
 /// The times have one format and one zone, so they compare as texts.
 fn failures_in(xml: &str) -> Option<FailedFencing> {
-    let document = Document::parse(xml).ok()?;
+    let document = xml_document(xml).ok()?;
     let events = |status| {
         let all = document.descendants().filter(|it| it.has_tag_name("fence_event"));
         all.filter(move |it| it.attribute("status") == Some(status))

@@ -23,51 +23,33 @@ use crate::sys::{Deadline, Running, ms_since_boot};
 use crate::types::NodeName;
 
 /// The last heartbeat of each such primary, by node name. A value that has changed shows that the primary is alive.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn of_primaries(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
     let entries = attributes::values(cluster, &BLIND, deadline)?;
     Ok(entries.into_iter().map(|(node, beat)| (node.to_string(), beat)).collect())
 }
 
 /// Starts publishing this node's heartbeat.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_publishing_as_primary(cluster: &Cluster, beat: &str) -> Result<Running, ClusterError> {
     attributes::begin_setting_text(cluster, &BLIND, Some(beat), None)
 }
 
 /// The last heartbeat of each such standby.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn of_standbys(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
     Ok(attributes::values(cluster, &NOT_STREAMING, deadline)?.into_iter().collect())
 }
 
 /// Publishes a new heartbeat of this node.
-///
-/// # Errors
-/// When the attribute daemon does not accept it.
 pub fn publish_as_standby(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     let beat = ms_since_boot().to_string();
     complete(attributes::begin_setting(cluster, &NOT_STREAMING, Some(&beat), None), deadline)
 }
 
 /// The nodes whose instance has been started, or has been seen streaming or promoted, since they joined the cluster.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn started_nodes(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(attributes::values(cluster, &HERE, deadline)?.into_iter().map(|(node, _)| node).collect())
 }
 
 /// Adds this node to the [`started_nodes`].
-///
-/// # Errors
-/// When the attribute daemon does not accept it.
 pub fn publish_started(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting_text(cluster, &HERE, Some("1"), None), deadline)
 }

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::cib::{Cib, ON_DISK, delete, merge_privately};
+use super::ON_DISK;
+use super::cib::{Cib, delete, merge_privately};
 use super::record::{announced_name, configuration_xml, property_xml, record_name};
 use super::safety_records::{lacks_name, left_name};
 use super::table::Row;
-use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, claim};
 use crate::sys::{Deadline, Pace, Program, read_text};
+use crate::types::Element;
 use crate::types::{Claim, Record};
 
 /// How long Pacemaker may take to write the CIB to disk.
@@ -85,8 +86,8 @@ pub(super) fn replace_records(
 ) -> Result<(), ClusterError> {
     let (epoch, void) = (claim::admin_epoch(deadline)?.saturating_add(1), void_names(cluster));
     let claim = Claim { copies: 1, nodes: [record.primary.clone()].into() };
-    let (mut pairs, status) =
-        if is_synchronous { claim::as_xml(cluster, epoch, record.system, &claim) } else { Default::default() };
+    let (pairs, status) = is_synchronous.then(|| claim::as_xml(cluster, epoch, record.system, &claim)).unzip();
+    let mut pairs = pairs.unwrap_or_default();
     let present = cib.root.at("configuration/crm_config/cluster_property_set/nvpair");
     let mut records = vec![(record_name(cluster), record.to_string())];
     // Sweeping it is a further change of the properties, which may cost a second: see `controllers`.
@@ -95,7 +96,7 @@ pub(super) fn replace_records(
     }
     for (name, value) in records.into_iter().chain(property) {
         let id = present.iter().find(|pair| pair.get("name") == name).map(|pair| pair.get("id"));
-        pairs += &property_xml(cluster, id, &name, &value);
+        pairs.push(property_xml(cluster, id, &name, &value));
     }
     let change = |it: &Element| match void.iter().find(|name| *name == it.get("name")) {
         Some(name) => Some(Element::new("nvpair", &[("id", it.get("id")), ("name", name), ("value", "")])),
@@ -103,10 +104,10 @@ pub(super) fn replace_records(
         None => None,
     };
     let sections = ["configuration/nodes", "configuration/resources"].into_iter().flat_map(|path| cib.root.at(path));
-    let changed: String = sections.filter_map(|section| outline(section, &change)).map(|it| it.to_string()).collect();
-    let end = format!("</crm_config>{changed}");
-    let configuration = configuration_xml(cluster, &pairs).replace("</crm_config>", &end);
-    merge_privately(None, &format!(r#"<cib admin_epoch="{epoch}">{configuration}{status}</cib>"#), deadline)
+    let changed = sections.filter_map(|section| outline(section, &change));
+    let root = Element::new("cib", &[("admin_epoch", &epoch.to_string())]);
+    let root = root.with(configuration_xml(cluster, pairs).with_all(changed)).with_all(status);
+    merge_privately(None, &root.to_string(), deadline)
 }
 
 /// The modification that makes these changes below an element, if there are any.
@@ -120,7 +121,7 @@ fn outline(element: &Element, change: &dyn Fn(&Element) -> Option<Element>) -> O
 }
 
 /// Removes the entries that [`replace_records`] has emptied.
-pub(crate) fn sweep(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn sweep(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     let names = void_names(cluster).map(|name| format!("@name='{name}'")).join(" or ");
     let path = format!("/cib/configuration//nvpair[{names}][@value='']");
     Ok(Program::new("cibadmin").args(["--delete-all", "--xpath", &path, "--force"]).run(bounded(deadline)).map(drop)?)
@@ -128,7 +129,7 @@ pub(crate) fn sweep(cluster: &Cluster, deadline: Deadline) -> Result<(), Cluster
 
 /// Waits until this node's disk has an attribute with this value, since Pacemaker writes the CIB some time after a
 /// change. A node without a copy of the configuration has nothing to wait for.
-pub(crate) fn await_on_disk(value: &str) -> bool {
+pub fn await_on_disk(value: &str) -> bool {
     let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(10)), Deadline::after(SAVING));
     let wanted = format!("value=\"{value}\"");
     while Path::new(ON_DISK).exists() && !read_text(ON_DISK).is_ok_and(|xml| xml.contains(&wanted)) {

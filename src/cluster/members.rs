@@ -10,11 +10,9 @@ use super::{Cluster, ClusterError, bounded};
 use crate::policy::sync::guards::Membership;
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError, concurrently};
 use crate::types::NodeName;
+use crate::types::xml_document;
 
 /// This node's name: as given by Pacemaker, else as reported by `crm_node`, else the host name.
-///
-/// # Errors
-/// When none of these is a node name.
 pub fn own_name(given: Option<&NodeName>, deadline: Deadline) -> Result<NodeName, ClusterError> {
     if let Some(name) = given {
         return Ok(name.clone());
@@ -37,9 +35,6 @@ pub struct Addresses {
 }
 
 /// The names of all nodes that the cluster knows, present or not, except remote ones.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn nodes(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     let text = Program::new("crm_node").arg("-l").run(bounded(deadline))?;
     Ok(text.lines().filter_map(|line| line.split_whitespace().nth(1)?.parse().ok()).collect())
@@ -48,18 +43,12 @@ pub fn nodes(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
 /// The nodes that are in the cluster now, including this one. Corosync (`crm_node -p`) may have more members: a node
 /// whose Pacemaker is not running is pending. It is neither fenced nor waited for (`determine_online_status_fencing` in
 /// unpack.c), and has not contributed its configuration.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn present(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(present_in(&parsed(&status(deadline)?)?))
 }
 
 /// The nodes as far as synchronous commits depend on them. The status lags behind the controller's own list until a new
 /// DC has been elected, so a node that only the list knows to be lost counts as not fenced.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn membership(cluster: &Cluster, deadline: Deadline) -> Result<Membership, ClusterError> {
     let (xml, (has_quorum, lost)) = concurrently(|| status(deadline), || (has_quorum(deadline), lost(deadline)));
     Ok(Membership { has_quorum: has_quorum?, ..membership_in(&parsed(&xml?)?, &cluster.resource, &lost?) })
@@ -76,9 +65,6 @@ fn membership_in(document: &Document<'_>, resource: &str, lost: &[NodeName]) -> 
 }
 
 /// Whether this partition has quorum.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn has_quorum(deadline: Deadline) -> Result<bool, ClusterError> {
     // Up to version 2.1.6 the exit status reports it, too: `CRM_EX_QUORUM`.
     match Program::new("crm_node").arg("-q").output(bounded(deadline))?.stdout.trim() {
@@ -90,7 +76,6 @@ pub fn has_quorum(deadline: Deadline) -> Result<bool, ClusterError> {
 
 /// How many votes this partition can lose and keep its quorum. `None` if Corosync does not tell, as to anybody but root,
 /// or if a tie breaker has a say.
-#[must_use]
 pub fn spare_votes(deadline: Deadline) -> Option<usize> {
     let text =
         Program::new("corosync-quorumtool").arg("-s").output(deadline.at_most(Duration::from_secs(1))).ok()?.stdout;
@@ -99,26 +84,17 @@ pub fn spare_votes(deadline: Deadline) -> Option<usize> {
 }
 
 /// The nodes that `crm_node -l` lists as lost. Nodes that it does not list, such as remote nodes, are never among them.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn lost(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     let text = Program::new("crm_node").arg("-l").run(bounded(deadline))?;
     Ok(lost_in(&text))
 }
 
 /// The nodes where Pacemaker considers this resource's instance promoted.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn promoted(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(promoted_in(&parsed(&status(deadline)?)?, &cluster.resource))
 }
 
 /// The nodes where Pacemaker considers this resource's instance unpromoted.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn standbys(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(hosts(&parsed(&status(deadline)?)?, &cluster.resource, |instance| {
         matches!(instance.attribute("role"), Some("Unpromoted" | "Slave"))
@@ -127,26 +103,17 @@ pub fn standbys(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, 
 
 /// The nodes where this resource's instance is unmanaged, and so gets no notifications. Instances on a node in
 /// maintenance mode count as unmanaged (`native_add_running` in Pacemaker).
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn unmanaged(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(hosts(&parsed(&status(deadline)?)?, &cluster.resource, is_unmanaged))
 }
 
 /// Whether the cluster, this node, this resource or its primary is unmanaged or in maintenance mode. Nobody then
 /// disqualifies a node that misses WAL.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn is_in_maintenance(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
     Ok(shows_maintenance(&parsed(&status(deadline)?)?, &cluster.resource, own))
 }
 
 /// The promoted nodes, and the addresses that differ from their node's name, from one call of `crm_mon`.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn addresses(cluster: &Cluster, deadline: Deadline) -> Result<Addresses, ClusterError> {
     let text = status(deadline)?;
     let document = parsed(&text)?;
@@ -155,7 +122,6 @@ pub fn addresses(cluster: &Cluster, deadline: Deadline) -> Result<Addresses, Clu
 }
 
 /// The node attribute that holds a node's address, where that differs from its name.
-#[must_use]
 pub fn address_name(cluster: &Cluster) -> String {
     ADDRESS.name(&cluster.resource)
 }
@@ -184,7 +150,7 @@ fn status(deadline: Deadline) -> Result<String, ClusterError> {
 }
 
 fn parsed(xml: &str) -> Result<Document<'_>, ClusterError> {
-    Document::parse(xml).map_err(|_| ClusterError::Output("crm_mon"))
+    xml_document(xml).map_err(|_| ClusterError::Output("crm_mon"))
 }
 
 fn present_in(document: &Document<'_>) -> Vec<NodeName> {

@@ -3,51 +3,50 @@
 //! It owns the format of every text that agents exchange; `table` lists them, and [`formats`] has the rules for other
 //! versions.
 
-pub(crate) mod address;
-pub(crate) mod archive;
+pub mod address;
+pub mod archive;
 pub mod attributes;
 pub mod ballots;
-pub(crate) mod booth;
+pub mod booth;
 pub mod cib;
 pub mod claim;
-pub(crate) mod connections;
-pub(crate) mod controllers;
+pub mod connections;
+pub mod controllers;
 pub mod corosync;
-pub(crate) mod covered;
-pub(crate) mod decisions;
-pub(crate) mod drain;
-pub(crate) mod drills;
-pub(crate) mod fencer;
+pub mod covered;
+pub mod decisions;
+pub mod drain;
+pub mod drills;
+pub mod fencer;
 pub mod formats;
 pub mod heartbeats;
-pub(crate) mod held;
+pub mod held;
 pub mod members;
-pub(crate) mod overruling;
+pub mod overruling;
 pub mod parameter;
 pub mod pause;
-pub(crate) mod pgbouncer;
+pub mod pgbouncer;
 pub mod preference;
 pub mod promotion_history;
-pub(crate) mod reason_kinds;
+pub mod reason_kinds;
 pub mod record;
-pub(crate) mod redaction;
+pub mod redaction;
 pub mod reports;
 pub mod reserved;
-pub(crate) mod restore;
+pub mod restore;
 pub mod retry;
 pub mod safety_records;
-pub(crate) mod schedule;
+pub mod schedule;
 pub mod scheduler;
 pub mod scores;
-pub(crate) mod site;
+pub mod site;
 pub mod state;
-pub(crate) mod table;
-pub(crate) mod tally;
-pub(crate) mod turn;
-pub(crate) mod upgrade;
+pub mod table;
+pub mod tally;
+pub mod turn;
+pub mod upgrade;
 pub mod wal_retention;
-pub mod xml;
-pub(crate) mod zones;
+pub mod zones;
 
 pub use attributes::Entry;
 pub use members::{Addresses, own_name};
@@ -55,10 +54,9 @@ pub use members::{Addresses, own_name};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roxmltree::Document;
-
 use crate::sys::{Deadline, Program, ProgramError, Remarks, Running};
 use crate::types::NodeName;
+use crate::types::xml_document;
 
 /// The resource as the cluster knows it.
 #[derive(Clone, Debug)]
@@ -92,40 +90,32 @@ pub enum ClusterError {
 
 impl Cluster {
     /// The cluster's view of this resource.
-    #[must_use]
     pub fn new(resource: &str) -> Self {
         Cluster { resource: resource.to_owned(), own: None, remarks: Remarks::default() }
     }
 
     /// The resource's name.
-    #[must_use]
     pub fn resource(&self) -> &str {
         &self.resource
     }
 
     /// The texts that were passed over because they are malformed.
-    #[must_use]
     pub fn remarks(&self) -> &Remarks {
         &self.remarks
     }
 
     /// The same view, with this node's name as Pacemaker has passed it.
-    #[must_use]
     pub fn seen_from(self, own: Option<NodeName>) -> Self {
         Cluster { own, ..self }
     }
 
     /// This node's name, where Pacemaker has given it.
-    #[must_use]
     pub fn given_name(&self) -> Option<&NodeName> {
         self.own.as_ref()
     }
 
     /// The resource whose attribute names collide with this one's, if there is one. Names are `pgbaton-<resource>` and
     /// `pgbaton-<resource>-<suffix>`, so the ballots of `pgsql-left` would be the final positions of `pgsql`.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
     pub fn namesake(&self, deadline: Deadline) -> Result<Option<String>, ClusterError> {
         let Some(other) = table::namesake(&self.resource) else { return Ok(None) };
         let path = format!("//primitive[@provider='pgbaton'][@id='{other}']");
@@ -135,9 +125,6 @@ impl Cluster {
 
     /// The id of a symmetrical order constraint (the default) that starts something after this resource's promotion.
     /// Pacemaker stops such a resource first: before a demotion, and also before it recovers a crashed primary.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
     pub fn reversed_order(&self, deadline: Deadline) -> Result<Option<String>, ClusterError> {
         let clone = format!("//clone[primitive/@id='{}']/@id", self.resource);
         let path = format!(
@@ -145,7 +132,7 @@ impl Cluster {
              [(@first-action='promote' and @first={clone}) or resource_set[@action='promote']/resource_ref/@id={clone}]"
         );
         let output = Program::new("cibadmin").args(["--query", "--xpath", &path]).output(bounded(deadline))?;
-        let document = Document::parse(&output.stdout).ok().filter(|_| output.status.success());
+        let document = xml_document(&output.stdout).ok().filter(|_| output.status.success());
         let order =
             document.as_ref().and_then(|document| document.descendants().find(|node| node.has_tag_name("rsc_order")));
         Ok(order.and_then(|order| order.attribute("id")).map(str::to_owned))
@@ -157,11 +144,19 @@ fn complete(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<
     finish(begun, bounded(deadline))
 }
 
+/// This node's copy of the configuration. A child of the daemon writes it after a change was confirmed.
+pub const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
+
+/// The parts of the CIB at this XPath. It fails if there are none.
+fn query_cib(path: &str, deadline: Deadline) -> Result<String, ClusterError> {
+    Ok(Program::new("cibadmin").args(["--query", "--xpath", path]).run(bounded(deadline))?)
+}
+
 /// The seconds that one call of a cluster tool may take. An agent must keep time for its other steps.
 static ONE_CALL: AtomicU64 = AtomicU64::new(5);
 
 /// Raises that limit for the rest of this process, which is an administrator's command.
-pub(crate) fn allow_calls_of(time: Duration) {
+pub fn allow_calls_of(time: Duration) {
     ONE_CALL.fetch_max(time.as_secs() + 1, Ordering::Relaxed);
 }
 
@@ -174,51 +169,3 @@ fn bounded(deadline: Deadline) -> Deadline {
 pub fn finish(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
     Ok(begun?.finish(deadline).map(drop)?)
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use self::{cib as moves, promotion_history as promotions, safety_records as ledger, safety_records as commands};
-#[doc(hidden)]
-pub mod blind {
-    pub use crate::cluster::heartbeats::{begin_publishing_as_primary as begin_publishing, of_primaries as heartbeats};
-}
-#[doc(hidden)]
-pub mod not_streaming {
-    pub use crate::cluster::heartbeats::{of_standbys as heartbeats, publish_as_standby as publish};
-}
-#[doc(hidden)]
-pub mod here {
-    pub use crate::cluster::heartbeats::{publish_started as publish, started_nodes as nodes};
-}
-#[doc(hidden)]
-pub mod hold {
-    pub use crate::cluster::wal_retention::{begin_publishing_hold as begin_publishing, read_hold as of_primary};
-}
-#[doc(hidden)]
-pub mod oldest {
-    pub use crate::cluster::wal_retention::{begin_publishing_oldest as begin_publishing, read_oldest as of_primary};
-}
-#[doc(hidden)]
-pub mod about {
-    pub use crate::cluster::reports::{
-        about_text as text, parse_about as parse, publish_about as publish, read_about as read_all,
-    };
-}
-#[doc(hidden)]
-pub mod lag {
-    pub use crate::cluster::reports::{
-        lag_text as text, parse_lag as parse, publish_lag as publish, read_lag as read_all,
-    };
-}
-#[doc(hidden)]
-pub mod kept {
-    pub use crate::cluster::reports::{publish_kept as publish, read_kept as of_nodes};
-}
-#[doc(hidden)]
-pub mod handover {
-    pub use crate::cluster::promotion_history::{
-        announce_handover as announce, announced_handover as announced, intents, set_intent,
-    };
-}
-#[doc(hidden)]
-pub use crate::types::{Ballot as Paper, Record};

@@ -6,11 +6,11 @@ use super::cib::{delete, rule_until};
 use super::record::{announced_name, property_tool, record_name};
 use super::safety_records::{given_up_text, lacks_name, left_name, write_permanent};
 use super::table::BALLOT;
-use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, claim, complete};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::overview::definition::Definition;
 use crate::sys::{Deadline, Program, now};
+use crate::types::Element;
 use crate::types::{NodeName, Stored};
 
 const MARK: &str = "-for-loss-on-";
@@ -19,12 +19,7 @@ const MARK: &str = "-for-loss-on-";
 const LIFETIME: Duration = Duration::from_secs(3600);
 
 /// Makes one change. `clone` is the id of the resource's clone.
-pub(crate) fn apply(
-    cluster: &Cluster,
-    clone: &str,
-    change: &Overruling,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
+pub fn apply(cluster: &Cluster, clone: &str, change: &Overruling, deadline: Deadline) -> Result<(), ClusterError> {
     let remove_property =
         |name: String| Ok(property_tool(cluster, &name).arg("--delete").run(bounded(deadline)).map(drop)?);
     match change {
@@ -61,12 +56,12 @@ fn ban(clone: &str, node: &NodeName, deadline: Deadline) -> Result<(), ClusterEr
 }
 
 /// Whether [`apply`] keeps an instance stopped.
-pub(crate) fn has_bans(definition: &Definition) -> bool {
+pub fn has_bans(definition: &Definition) -> bool {
     definition.moves.iter().any(|it| it.id.contains(MARK))
 }
 
 /// Lets the instances start again that [`apply`] has stopped.
-pub(crate) fn lift_bans(clone: &str, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn lift_bans(clone: &str, deadline: Deadline) -> Result<(), ClusterError> {
     let path = format!("//rsc_location[starts-with(@id, 'cli-ban-{clone}{MARK}')]");
     Ok(Program::new("cibadmin").args(["--delete-all", "--xpath", &path, "--force"]).run(bounded(deadline)).map(drop)?)
 }

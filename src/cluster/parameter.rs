@@ -1,14 +1,12 @@
 //! Changing a parameter of the resource, in a copy of the CIB or in the cluster.
 
-pub(crate) mod probes;
+pub mod probes;
 
 use super::ClusterError;
 use super::cib::{Cib, Index, delete, merge_privately};
-use super::xml::Element;
-#[doc(hidden)]
-pub use crate::compat::orders::withdraw;
 use crate::sys::Deadline;
-use crate::types::{NodeName, NodeOrder, Order};
+use crate::types::Element;
+use crate::types::Order;
 
 /// A set of instance attributes, to be merged into the resource's primitive.
 #[derive(Clone, Debug)]
@@ -19,7 +17,6 @@ pub struct Change {
 
 impl Change {
     /// Gives a parameter this value on all nodes. It stays in the set whose value counts, or joins the set that comes first.
-    #[must_use]
     pub fn of_parameter(cib: &Cib, resource: &str, name: &str, value: &str) -> Self {
         let primitives = cib.root.all("primitive").into_iter().filter(|it| it.get("id") == resource);
         let own = primitives.flat_map(|it| it.at("instance_attributes"));
@@ -39,13 +36,7 @@ impl Change {
     }
 
     /// Sets `request` under a rule, so that Pacemaker reloads only the node that is meant. It replaces an earlier order.
-    #[must_use]
     pub fn of_order(resource: &str, order: &Order) -> Self {
-        Self::ordering(resource, &order.into())
-    }
-
-    /// [`Self::of_order`] for an order with any task.
-    pub(crate) fn ordering(resource: &str, order: &NodeOrder) -> Self {
         let part = |tag: &str, attributes: &[(&str, &str)]| {
             let mut element = Element::new(tag, attributes);
             element.set("id", &order_id(resource, tag));
@@ -61,12 +52,11 @@ impl Change {
     }
 
     /// What is merged into the primitive.
-    pub(crate) fn into_set(self) -> Element {
+    pub fn into_set(self) -> Element {
         self.set
     }
 
     /// The CIB as it would be afterwards.
-    #[must_use]
     pub fn tried_on(&self, cib: &Cib) -> Cib {
         cib.edited(&mut |element| {
             if element.tag == "primitive" && element.get("id") == self.resource {
@@ -76,32 +66,29 @@ impl Change {
     }
 
     /// Makes the change in the cluster, in one write.
-    ///
-    /// # Errors
-    /// When the cluster does not answer or refuses.
     pub fn write(&self, deadline: Deadline) -> Result<(), ClusterError> {
         let xml = Element::new("primitive", &[("id", &self.resource)]).with(self.set.clone()).to_string();
         merge_privately(Some("resources"), &xml, deadline)
     }
 }
 
-/// Removes what [`Change::ordering`] has added, unless another order has replaced it.
-pub(crate) fn remove_order(resource: &str, order: &NodeOrder, deadline: Deadline) -> Result<(), ClusterError> {
+/// Removes what [`Change::of_order`] has added, unless another order has replaced it.
+pub fn remove_order(resource: &str, order: &Order, deadline: Deadline) -> Result<(), ClusterError> {
     let id = order_id(resource, "instance_attributes");
     let path = format!("//instance_attributes[@id='{id}'][nvpair/@value='{order}']");
     delete(&path, deadline)
 }
 
 /// The CIB as it would be after [`remove_order`].
-pub(crate) fn withdrawn(cib: &Cib, resource: &str) -> Cib {
+pub fn withdrawn(cib: &Cib, resource: &str) -> Cib {
     let id = order_id(resource, "instance_attributes");
     cib.edited(&mut |element| element.children.retain(|child| child.get("id") != id))
 }
 
 /// The order that a command has given and not withdrawn.
-pub(crate) fn standing_order(cib: &Cib, resource: &str) -> Option<NodeOrder> {
+pub fn standing_order(cib: &Cib, resource: &str) -> Option<Order> {
     let id = order_id(resource, "nvpair");
-    NodeOrder::parse(cib.root.all("nvpair").into_iter().find(|pair| pair.get("id") == id)?.get("value"))
+    Order::parse(cib.root.all("nvpair").into_iter().find(|pair| pair.get("id") == id)?.get("value"))
 }
 
 fn order_id(resource: &str, tag: &str) -> String {
@@ -109,18 +96,9 @@ fn order_id(resource: &str, tag: &str) -> String {
 }
 
 /// Whether an action of this resource has begun and not ended.
-#[must_use]
 pub fn has_pending_action(cib: &Cib, resource: &str) -> bool {
     let histories = cib.root.all("lrm_resource").into_iter().filter(|it| it.get("id") == resource);
     histories.flat_map(|it| &it.children).any(|op| op.get("op-status") == "-1" && op.get("interval") == "0")
-}
-
-/// The digests of the parameters with which a node's recurring monitors have returned.
-pub(crate) fn monitored_digests(cib: &Cib, resource: &str, node: &NodeName) -> Vec<String> {
-    let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node.as_str());
-    let histories = states.flat_map(|state| state.all("lrm_resource")).filter(|it| it.get("id") == resource);
-    let has_returned = |op: &&Element| op.get("interval") != "0" && op.get("op-status") == "0";
-    histories.flat_map(|it| &it.children).filter(has_returned).map(|op| op.get("op-digest").to_owned()).collect()
 }
 
 /// As `cibadmin --modify` does it.

@@ -3,14 +3,13 @@
 use super::cib::{Cib, delete, rule_until};
 use super::formats::stored_words;
 use super::table::{PAUSE_MAINTENANCE, PAUSED_BY, Place, Row};
-use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::policy::overview::definition::{Definition, Pause};
 use crate::sys::{Deadline, Program};
+use crate::types::Element;
 use crate::types::Moment;
 
 /// A copy of the CIB with this pause, or without any.
-#[must_use]
 pub fn in_copy(cib: &Cib, definition: &Definition, pause: Option<&Pause>) -> Cib {
     cib.edited(&mut |element| {
         if is_clone(element, definition) {
@@ -21,7 +20,6 @@ pub fn in_copy(cib: &Cib, definition: &Definition, pause: Option<&Pause>) -> Cib
 }
 
 /// A copy of the CIB without a pause or any other kind of maintenance.
-#[must_use]
 pub fn all_managed(cib: &Cib) -> Cib {
     let is_switch = |it: &Element| matches!(it.get("name"), "maintenance-mode" | "maintenance" | "is-managed");
     cib.edited(&mut |element| element.children.retain(|child| !is_switch(child)))
@@ -29,8 +27,7 @@ pub fn all_managed(cib: &Cib) -> Cib {
 
 /// Begins a pause, or replaces the present one without a gap.
 ///
-/// # Errors
-/// When the cluster does not answer. It may still take effect.
+/// Fails when the cluster does not answer. It may still take effect.
 pub fn begin(cib: &Cib, definition: &Definition, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
     let tag = cib.outermost(&definition.clone).map_or("clone", |clone| &clone.tag);
     let (verb, change) = match definition.pause {
@@ -42,18 +39,12 @@ pub fn begin(cib: &Cib, definition: &Definition, pause: &Pause, deadline: Deadli
 }
 
 /// Ends the pause.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn end(definition: &Definition, deadline: Deadline) -> Result<(), ClusterError> {
     delete(&format!("//meta_attributes[@id='{}']", Place::pause_set(&definition.resource)), deadline)
 }
 
 /// Removes a pause that ended some minutes ago, so on the DC's clock too. Other tools would find its attribute, and set
 /// that to no effect.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn sweep(definition: &Definition, now: Moment, deadline: Deadline) -> Result<(), ClusterError> {
     let ended = definition.pause.as_ref().and_then(|pause| pause.until).filter(|end| now.since(*end).as_secs() > 120);
     let (Some(end), id) = (ended, Place::pause_set(&definition.resource)) else { return Ok(()) };
@@ -62,7 +53,6 @@ pub fn sweep(definition: &Definition, now: Moment, deadline: Deadline) -> Result
 
 /// Whether a recurring monitor of the resource has a result on that node. Pacemaker removes its result when it cancels it,
 /// but one from before a reload stays.
-#[must_use]
 pub fn is_monitored(cib: &Cib, resource: &str, node: &str) -> bool {
     let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node);
     let results: Vec<_> = states.flat_map(|state| state.all("lrm_rsc_op")).collect();

@@ -6,24 +6,24 @@
 //! `pgbaton-<resource>-checkpoint` is `asked` or `begun`, and is removed when the primary has made the checkpoint.
 
 use super::cib::{delete, found_nothing};
-pub(crate) use super::table::Checkpoint;
+pub use super::table::Checkpoint;
 use super::table::{CHECKPOINT, Codec, PAUSED, Row};
-use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, formats};
 use crate::parameters::Endpoint;
 use crate::policy::pgbouncer::{Pause, Target};
 use crate::sys::{Deadline, Program, ProgramError};
+use crate::types::Element;
 use crate::types::joined;
 
 /// Both properties.
 #[derive(Debug, Default)]
-pub(crate) struct Pending {
-    pub(crate) pause: Option<Pause>,
-    pub(crate) checkpoint: Option<Checkpoint>,
+pub struct Pending {
+    pub pause: Option<Pause>,
+    pub checkpoint: Option<Checkpoint>,
 }
 
 /// Asks the running cluster.
-pub(crate) fn query(cluster: &Cluster, deadline: Deadline) -> Result<Pending, ClusterError> {
+pub fn query(cluster: &Cluster, deadline: Deadline) -> Result<Pending, ClusterError> {
     let path = format!("{}|{}", path(cluster, &PAUSED), path(cluster, &CHECKPOINT));
     match Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline)) {
         Err(error) if found_nothing(&error) => Ok(Pending::default()),
@@ -32,7 +32,7 @@ pub(crate) fn query(cluster: &Cluster, deadline: Deadline) -> Result<Pending, Cl
 }
 
 /// Reads a CIB, or a part of one.
-pub(crate) fn read(cluster: &Cluster, root: &Element) -> Pending {
+pub fn read(cluster: &Cluster, root: &Element) -> Pending {
     let text = |row: &Row| {
         let name = row.name(&cluster.resource);
         root.all("nvpair").into_iter().find(|it| it.get("name") == name).map(|it| it.get("value"))
@@ -44,7 +44,7 @@ pub(crate) fn read(cluster: &Cluster, root: &Element) -> Pending {
 }
 
 /// Returns false if there is a pause already.
-pub(crate) fn create(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Result<bool, ClusterError> {
+pub fn create(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Result<bool, ClusterError> {
     match write(
         &["--create"],
         &set(cluster, &PAUSED, pair(cluster, &PAUSED, pause.id, &PAUSED.encode(pause))),
@@ -57,7 +57,7 @@ pub(crate) fn create(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Re
 }
 
 /// Stores what is left of a pause, or removes it if nothing is. Another pause is left alone.
-pub(crate) fn update(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn update(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
     let pair = pair(cluster, &PAUSED, pause.id, &PAUSED.encode(pause));
     if pause.targets.is_empty() {
         return delete(&format!("{}[nvpair/@id='{}']", path(cluster, &PAUSED), pair.get("id")), deadline);
@@ -69,21 +69,17 @@ pub(crate) fn update(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Re
 }
 
 /// The command that removes any pause from the record.
-pub(crate) fn remove_command(cluster: &Cluster) -> String {
+pub fn remove_command(cluster: &Cluster) -> String {
     format!("cibadmin --delete --xpath \"{}\"", path(cluster, &PAUSED))
 }
 
 /// The command that withdraws the request for a checkpoint.
-pub(crate) fn remove_checkpoint_command(cluster: &Cluster) -> String {
+pub fn remove_checkpoint_command(cluster: &Cluster) -> String {
     format!("cibadmin --delete --xpath \"{}\"", path(cluster, &CHECKPOINT))
 }
 
 /// `None` removes it.
-pub(crate) fn set_checkpoint(
-    cluster: &Cluster,
-    stage: Option<Checkpoint>,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
+pub fn set_checkpoint(cluster: &Cluster, stage: Option<Checkpoint>, deadline: Deadline) -> Result<(), ClusterError> {
     let Some(stage) = stage else { return delete(&path(cluster, &CHECKPOINT), deadline) };
     let set = set(cluster, &CHECKPOINT, pair(cluster, &CHECKPOINT, 0, &CHECKPOINT.encode(&stage)));
     Ok(write(&["--modify", "--allow-create"], &set, deadline)?)

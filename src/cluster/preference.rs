@@ -1,10 +1,10 @@
 //! The location constraint by which a switchover asks Pacemaker to move the primary.
 
 use super::cib::{Cib, SWITCHOVER_RULE, delete, rule_until};
-use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::policy::overview::definition::Move;
 use crate::sys::{Deadline, Program, ProgramError, now};
+use crate::types::Element;
 use crate::types::{Moment, NodeName};
 
 /// The constraint of one switchover. It has the id of `crm_resource --move`, so there is only ever one of the two.
@@ -17,7 +17,6 @@ pub struct Preference {
 
 impl Preference {
     /// Binds the promoted role of a clone to a node for a time.
-    #[must_use]
     pub fn new(cib: &Cib, clone: &str, node: &NodeName, until: Moment) -> Self {
         let rule = format!("{SWITCHOVER_RULE}{}-{}-{}", until.0, std::process::id(), now().subsec_nanos());
         let id = format!("{rule}-node");
@@ -32,7 +31,6 @@ impl Preference {
     }
 
     /// A copy of the CIB with or without it.
-    #[must_use]
     pub fn in_copy(&self, cib: &Cib, is_there: bool) -> Cib {
         cib.edited(&mut |element| {
             if element.tag == "constraints" {
@@ -44,8 +42,7 @@ impl Preference {
 
     /// Creates it. Unlike `crm_resource --move`, this returns false if there is one of that id, and leaves that alone.
     ///
-    /// # Errors
-    /// When the cluster does not answer. It may still take effect.
+    /// Fails when the cluster does not answer. It may still take effect.
     pub fn create(&self, deadline: Deadline) -> Result<bool, ClusterError> {
         let tool = Program::new("cibadmin").args(["--create", "--scope", "constraints", "--xml-text"]);
         match tool.arg(self.constraint.to_string()).run(bounded(deadline)) {
@@ -56,30 +53,24 @@ impl Preference {
     }
 
     /// Removes it, unless another has taken its place.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
     pub fn remove(&self, deadline: Deadline) -> Result<(), ClusterError> {
         delete(&format!("//rsc_location[rule/@id='{}']", self.rule), deadline)
     }
 }
 
 /// Removes what killed switchovers have left, once it has expired. Returns whether there was any.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn sweep(moves: &[Move], deadline: Deadline) -> Result<bool, ClusterError> {
     remove_left(moves.iter().find(|it| it.is_switchover && it.has_expired(now().into())), deadline)
 }
 
 /// Removes the constraint that a switchover has left, unless one with another end has taken its place.
-pub(crate) fn remove_left(constraint: Option<&Move>, deadline: Deadline) -> Result<bool, ClusterError> {
+pub fn remove_left(constraint: Option<&Move>, deadline: Deadline) -> Result<bool, ClusterError> {
     let Some(Moment(until)) = constraint.and_then(|it| it.until) else { return Ok(false) };
     delete(&format!("//rsc_location[starts-with(rule/@id, '{SWITCHOVER_RULE}{until}-')]"), deadline).map(|()| true)
 }
 
 /// Schemas before 3.7 know the role only by its former name.
-pub(crate) fn promoted(cib: &Cib) -> &'static str {
+pub fn promoted(cib: &Cib) -> &'static str {
     let version = cib.root.get("validate-with").trim_start_matches("pacemaker-").split_once('.');
     let version = version.and_then(|(major, minor)| major.parse::<u32>().ok().zip(minor.parse::<u32>().ok()));
     if version.is_some_and(|version| version < (3, 7)) { "Master" } else { "Promoted" }

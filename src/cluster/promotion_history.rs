@@ -20,19 +20,19 @@
 
 use std::time::Duration;
 
-use roxmltree::{Document, Node};
+use roxmltree::Node;
 
 use super::cib::Cib;
 use super::formats::{from_stored_words, stored_words};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
 pub use super::table::Promotions;
 use super::table::{ACTIVATION, Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
-use super::{Cluster, ClusterError, address, attributes, bounded, complete};
-use crate::compat::older_nodes;
+use super::{Cluster, ClusterError, address, attributes, complete};
 use crate::policy::overview::definition::Definition;
 use crate::policy::site::readiness::TicketRequest;
 use crate::policy::succession::Causes;
-use crate::sys::{Deadline, Program};
+use crate::sys::Deadline;
+use crate::types::xml_document;
 use crate::types::{Intent, NodeName, Promotion, Record, Succession, Timeline, Versioned, is_true};
 
 /// The oldest entries are dropped beyond these bounds: every node gets the whole value with each change.
@@ -52,21 +52,16 @@ pub struct Found {
 }
 
 /// The property's name.
-#[must_use]
 pub fn name(cluster: &Cluster) -> String {
     LEDGER.name(&cluster.resource)
 }
 
 /// The command by which an administrator removes the promotion history.
-#[must_use]
 pub fn remove_command(cluster: &Cluster) -> String {
     format!("{} --delete", property_words(cluster, &name(cluster)).join(" "))
 }
 
 /// Reads the property's value. What it returns is safe to print.
-///
-/// # Errors
-/// When it is in a newer format.
 pub fn parse(text: &str) -> Versioned<Promotions> {
     match LEDGER.decode(text) {
         Decoded::Value(promotions) => Ok(promotions),
@@ -129,17 +124,14 @@ fn history_text(newest: &Promotion, earlier: &[Promotion]) -> String {
 }
 
 /// Reads the promotion history, and what may have moved the primary from one node to the other.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn read(cluster: &Cluster, from: &NodeName, to: &NodeName, deadline: Deadline) -> Result<Found, ClusterError> {
     let (resource, set) = (&cluster.resource, set_name(cluster));
     let path = format!(
         "/cib/configuration/nodes|//cluster_property_set[@id='{set}']|//node_state[@uname='{from}']\
          |//rsc_location[@rsc=//clone[primitive/@id='{resource}']/@id]"
     );
-    let xml = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
-    let document = Document::parse(&xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
+    let xml = super::query_cib(&path, deadline)?;
+    let document = xml_document(&xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
     let root = document.root();
     let [record, history] = [record_name(cluster), name(cluster)].map(|name| find(root, "name", &name));
     Ok(Found {
@@ -187,8 +179,7 @@ fn failure(root: Node, resource: &str, node: &NodeName) -> Option<String> {
 
 /// Writes the record, and the promotion history with one more entry, in one change.
 ///
-/// # Errors
-/// When the promotion history is in a newer format, or the write fails. It may still take effect.
+/// Fails when the promotion history is in a newer format, or the write fails. It may still take effect.
 pub fn write_with_record(
     cluster: &Cluster,
     found: &Found,
@@ -203,12 +194,12 @@ pub fn write_with_record(
     let [record_id, history_id] = &found.ids;
     let record = property_xml(cluster, record_id.as_deref(), &record_name(cluster), &record.to_string());
     let history = property_xml(cluster, history_id.as_deref(), &name(cluster), &LEDGER.encode(&promotions));
-    write_properties(cluster, &(record + &history), deadline)
+    write_properties(cluster, vec![record, history], deadline)
 }
 
 /// When the last of the addresses that follow the primary had started on this node, since the Unix epoch. `None` while
 /// one has not. Without a known address, any resource that follows the primary may be one.
-pub(crate) fn followers_started(cib: &Cib, definition: &Definition, node: &NodeName) -> Option<Duration> {
+pub fn followers_started(cib: &Cib, definition: &Definition, node: &NodeName) -> Option<Duration> {
     let state = cib.root.at("status/node_state").into_iter().find(|state| state.get("uname") == node.as_str())?;
     let (results, mut last) = (state.all("lrm_rsc_op"), Duration::ZERO);
     let addresses: Vec<_> = address::of_primary(cib, definition).into_iter().map(|part| part.id).collect();
@@ -230,9 +221,6 @@ pub(crate) fn followers_started(cib: &Cib, definition: &Definition, node: &NodeN
 }
 
 /// Tells `successor` that the primary of a timeline is demoted at this time. `None` takes that back.
-///
-/// # Errors
-/// When the write fails.
 pub fn announce_handover(
     cluster: &Cluster,
     successor: &NodeName,
@@ -244,18 +232,12 @@ pub fn announce_handover(
 }
 
 /// The handovers that were announced to any node.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn announced_handover(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(Timeline, Duration)>, ClusterError> {
     let handovers = attributes::values(cluster, &HANDOVER, deadline)?;
     Ok(handovers.into_iter().map(|(_, handover)| (handover.timeline, handover.at)).collect())
 }
 
 /// Tells `target` who asks for a switchover, and why. `None` takes that back.
-///
-/// # Errors
-/// When the write fails.
 pub fn set_intent(
     cluster: &Cluster,
     target: &NodeName,
@@ -266,15 +248,12 @@ pub fn set_intent(
 }
 
 /// The intents that were left with any node.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn intents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Intent>, ClusterError> {
     Ok(attributes::values(cluster, &INTENT, deadline)?.into_iter().map(|(_, intent)| intent).collect())
 }
 
 /// Tells `target` that an administrator asks for this site's ticket. `None` takes that back.
-pub(crate) fn set_ticket_request(
+pub fn set_ticket_request(
     cluster: &Cluster,
     target: &NodeName,
     request: Option<&TicketRequest>,
@@ -284,10 +263,8 @@ pub(crate) fn set_ticket_request(
 }
 
 /// The requests for this site's ticket that were left with any node.
-pub(crate) fn ticket_requests(cluster: &Cluster, deadline: Deadline) -> Result<Vec<TicketRequest>, ClusterError> {
-    let requests = attributes::values(cluster, &ACTIVATION, deadline)?.into_iter().map(|(_, request)| request);
-    let of_older_nodes = intents(cluster, deadline)?.into_iter().filter_map(older_nodes::ticket_request);
-    Ok(requests.chain(of_older_nodes).collect())
+pub fn ticket_requests(cluster: &Cluster, deadline: Deadline) -> Result<Vec<TicketRequest>, ClusterError> {
+    Ok(attributes::values(cluster, &ACTIVATION, deadline)?.into_iter().map(|(_, request)| request).collect())
 }
 
 /// The text of an intent without a reason.
@@ -365,7 +342,7 @@ mod tests {
             (r#"<op id="pg_last_failure_0" operation="monitor" rc-code="7"/>"#, Some("server down on a")),
             (r#"<op id="pg_last_failure_0" operation="monitor" rc-code="191"/>"#, None),
         ] {
-            let document = Document::parse(xml).unwrap();
+            let document = xml_document(xml).unwrap();
             let found = moved_by(document.root(), &from, &to).or(failure(document.root(), "pg", &from));
             assert_eq!(found.as_deref(), cause, "{xml}");
         }

@@ -7,10 +7,9 @@
 use super::cib::Cib;
 use super::table::{KindOfReason, REASON_KIND};
 use super::{Cluster, ClusterError, attributes, complete, formats};
-use crate::compat::older_nodes;
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::policy::reason_kind::{Reason, ReasonKind};
 use crate::sys::Deadline;
+use crate::types::{Reason, ReasonKind};
 
 /// The bytes of an exit reason that every version of Pacemaker keeps.
 const KEPT: usize = 128;
@@ -25,7 +24,7 @@ fn checksum(reason: &str) -> u32 {
 }
 
 /// Publishes the kind of a reason that this node is about to give.
-pub(crate) fn publish(cluster: &Cluster, reason: &Reason, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish(cluster: &Cluster, reason: &Reason, deadline: Deadline) -> Result<(), ClusterError> {
     let value = KindOfReason { kind: reason.kind, checksum: checksum(&reason.text) };
     complete(attributes::begin_setting(cluster, &REASON_KIND, Some(&value), None), deadline)
 }
@@ -37,30 +36,19 @@ fn published(cluster: &Cluster, cib: &Cib, node: &str, reason: &str) -> Option<R
 }
 
 /// The kind of each failure. Without a CIB only the exit reasons are known.
-pub(crate) fn of_failures(
-    cluster: &Cluster,
-    cib: Option<&Cib>,
-    failures: &[FailedAction],
-) -> Vec<(FailedAction, ReasonKind)> {
+pub fn of_failures(cluster: &Cluster, cib: Option<&Cib>, failures: &[FailedAction]) -> Vec<(FailedAction, ReasonKind)> {
     failures.iter().map(|failure| (failure.clone(), of_failure(cluster, cib, failure))).collect()
 }
 
 fn of_failure(cluster: &Cluster, cib: Option<&Cib>, failure: &FailedAction) -> ReasonKind {
-    let FailedAction { node, action, reason, .. } = failure;
-    if let Some(kind) = ReasonKind::of_failed_write(reason) {
-        return kind;
-    }
-    match cib.and_then(|cib| published(cluster, cib, node, reason)) {
-        Some(kind) => kind,
-        // This release publishes a word for every start that fails, and for every promotion that lacks space.
-        None if matches!(action.as_str(), "start" | "promote") => older_nodes::kind_of_exit_reason(reason),
-        None => ReasonKind::Other,
-    }
+    let FailedAction { node, reason, .. } = failure;
+    let given = || published(cluster, cib?, node, reason);
+    ReasonKind::of_failed_write(reason).or_else(given).unwrap_or(ReasonKind::Other)
 }
 
 /// The kind of the reason that a node gives for a clone that keeps failing.
-pub(crate) fn of_failing_clone(cluster: &Cluster, cib: &Cib, node: &str, reason: &str) -> ReasonKind {
-    published(cluster, cib, node, reason).unwrap_or_else(|| older_nodes::kind_of_failing_clone(reason))
+pub fn of_failing_clone(cluster: &Cluster, cib: &Cib, node: &str, reason: &str) -> ReasonKind {
+    published(cluster, cib, node, reason).unwrap_or(ReasonKind::Other)
 }
 
 #[cfg(test)]
@@ -103,8 +91,6 @@ mod tests {
     fn the_word_for_an_earlier_failure_does_not_count() {
         let earlier = "this instance cannot follow srv1: it has diverged";
         assert_eq!(kind(ReasonKind::Diverged, earlier, "Resource agent did not complete within 1m"), ReasonKind::Other);
-        let after_a_downgrade = "a restore is unfinished here; run pgbaton restore --cancel";
-        assert_eq!(kind(ReasonKind::Diverged, earlier, after_a_downgrade), ReasonKind::UnfinishedRestore);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use super::formats::{self, unreadable_attribute};
 use super::table::{ANNOUNCED, Announced, BY_HAND, Place, RECORD, TIMELINE};
 use super::{Cluster, ClusterError, Entry, attributes, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{History, NodeName, Record, Stretch, Timeline, Versioned, for_xml};
+use crate::types::{Element, History, NodeName, Record, Stretch, Timeline, Versioned};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -37,17 +37,11 @@ impl FromStr for Record {
 }
 
 /// The records that promoted nodes have published about themselves.
-///
-/// # Errors
-/// When the attribute daemon does not answer, or one of the attributes is newer.
 pub fn published(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
     published_unless_newer_of(cluster, None, deadline)
 }
 
 /// Like [`published`], but a newer attribute of the node `own` is left out.
-///
-/// # Errors
-/// When the attribute daemon does not answer, or another node's attribute is newer.
 pub fn published_unless_newer_of(
     cluster: &Cluster,
     own: Option<&NodeName>,
@@ -68,28 +62,22 @@ pub fn published_unless_newer_of(
 }
 
 /// Tells the other nodes that this standby is on a timeline that was created by hand.
-pub(crate) fn publish_by_hand(cluster: &Cluster, timeline: Stretch, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish_by_hand(cluster: &Cluster, timeline: Stretch, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting(cluster, &BY_HAND, Some(&History::of_stretch(timeline)), None), deadline)
 }
 
 /// What each node has last told so.
-pub(crate) fn by_hand(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Stretch)>, ClusterError> {
+pub fn by_hand(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Stretch)>, ClusterError> {
     let all = attributes::values(cluster, &BY_HAND, deadline)?;
     Ok(all.into_iter().map(|(node, history)| (node, history.last())).collect())
 }
 
 /// Starts publishing this primary's record. `None` withdraws it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_publishing(cluster: &Cluster, record: Option<&Record>) -> Result<Running, ClusterError> {
     attributes::begin_setting(cluster, &TIMELINE, record, None)
 }
 
 /// The record in the cluster configuration, if there is one.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Record>>, ClusterError> {
     let output = record_tool(cluster).args(["--query", "--quiet"]).output(bounded(deadline))?;
     // Exit status 105 (6 in 2.1.5 for some sections): there is none.
@@ -100,18 +88,12 @@ pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Re
 }
 
 /// Writes the record to the cluster configuration.
-///
-/// # Errors
-/// When the write fails.
 pub fn write(cluster: &Cluster, record: &Record, deadline: Deadline) -> Result<(), ClusterError> {
     let tool = record_tool(cluster).args(["--update", &RECORD.encode(record)]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
 /// Records in the cluster configuration that a promotion is about to create this timeline.
-///
-/// # Errors
-/// When the write fails.
 pub fn announce(cluster: &Cluster, timeline: Timeline, deadline: Deadline) -> Result<(), ClusterError> {
     let tool =
         property_tool(cluster, &announced_name(cluster)).args(["--update", &ANNOUNCED.encode(&Announced(timeline))]);
@@ -119,9 +101,6 @@ pub fn announce(cluster: &Cluster, timeline: Timeline, deadline: Deadline) -> Re
 }
 
 /// Starts removing the announced timeline, unless a later promotion has announced a higher one than this.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_removing_announced(cluster: &Cluster, timeline: Timeline) -> Result<Running, ClusterError> {
     let name = announced_name(cluster);
     let path = format!("//nvpair[@name='{name}'][substring-after(@value,' ') <= {timeline}]");
@@ -129,7 +108,6 @@ pub fn begin_removing_announced(cluster: &Cluster, timeline: Timeline) -> Result
 }
 
 /// The command by which an administrator removes the record.
-#[must_use]
 pub fn remove_command(cluster: &Cluster) -> String {
     format!("{} --delete", record_tool_words(cluster).join(" "))
 }
@@ -140,31 +118,32 @@ pub(super) fn remove_announced_command(cluster: &Cluster) -> String {
 }
 
 /// The command by which an administrator replaces the record with this one.
-#[must_use]
 pub fn write_command(cluster: &Cluster, record: &Record) -> String {
     format!("{} --update \"{record}\"", record_tool_words(cluster).join(" "))
 }
 
 /// A property for [`write_properties`]. By default its id is the one that `crm_attribute` gives.
-pub(super) fn property_xml(cluster: &Cluster, id: Option<&str>, name: &str, value: &str) -> String {
+pub(super) fn property_xml(cluster: &Cluster, id: Option<&str>, name: &str, value: &str) -> Element {
     let usual = format!("{}-{name}", set_name(cluster));
-    let [id, name, value] = [id.unwrap_or(&usual), name, value].map(for_xml);
-    format!(r#"<nvpair id="{id}" name="{name}" value="{value}"/>"#)
+    Element::new("nvpair", &[("id", id.unwrap_or(&usual)), ("name", name), ("value", value)])
 }
 
 /// Writes properties of the resource's own set in one change.
-pub(super) fn write_properties(cluster: &Cluster, pairs: &str, deadline: Deadline) -> Result<(), ClusterError> {
-    modify(&format!("<cib>{}</cib>", configuration_xml(cluster, pairs)), deadline)
+pub(super) fn write_properties(cluster: &Cluster, pairs: Vec<Element>, deadline: Deadline) -> Result<(), ClusterError> {
+    modify(&Element::new("cib", &[]).with(configuration_xml(cluster, pairs)), deadline)
 }
 
 /// The configuration section of a change to these properties.
-pub(super) fn configuration_xml(cluster: &Cluster, pairs: &str) -> String {
-    let set = format!(r#"<cluster_property_set id="{}">{pairs}</cluster_property_set>"#, for_xml(&set_name(cluster)));
-    format!("<configuration><crm_config>{set}</crm_config></configuration>")
+pub(super) fn configuration_xml(cluster: &Cluster, pairs: Vec<Element>) -> Element {
+    let set = Element::new("cluster_property_set", &[("id", &set_name(cluster))]).with_all(pairs);
+    Element::new("configuration", &[]).with(Element::new("crm_config", &[]).with(set))
 }
 
-pub(super) fn modify(change: &str, deadline: Deadline) -> Result<(), ClusterError> {
-    Ok(Program::new("cibadmin").args(["--modify", "--xml-text", change]).run(bounded(deadline)).map(drop)?)
+pub(super) fn modify(change: &Element, deadline: Deadline) -> Result<(), ClusterError> {
+    Ok(Program::new("cibadmin")
+        .args(["--modify", "--xml-text", &change.to_string()])
+        .run(bounded(deadline))
+        .map(drop)?)
 }
 
 fn record_tool(cluster: &Cluster) -> Program {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::cib::Cib;
 use super::table::UPGRADE_PLAN;
-use super::xml::Element;
 use crate::policy::secrets::{HIDDEN, Secrets, is_command, is_secret};
+use crate::types::Element;
 use crate::types::{SharedSettings, is_false, is_true};
 
 /// Another agent may call a secret anything, so only these of its parameters are kept, and those of the fencer (`pcmk_`).
@@ -48,7 +48,7 @@ enum Of {
 }
 
 /// Returns the copy, and adds what it has hidden to the secrets.
-pub(crate) fn without_secrets(cib: &Cib, secrets: &mut Secrets) -> Cib {
+pub fn without_secrets(cib: &Cib, secrets: &mut Secrets) -> Cib {
     let (mut copy, own) = (cib.clone(), cib.resources());
     hide_values(&mut copy.root, (Of::Cluster, false), &own, secrets);
     cib.root.all("node").iter().for_each(|node| secrets.forget(node.get("uname")));

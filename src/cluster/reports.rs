@@ -25,9 +25,9 @@
 //! ends with `whole|linked <major version>`, which earlier releases ignore.
 
 pub(super) mod field;
-pub(crate) mod next_start;
-pub(crate) mod unreached;
-pub(crate) mod warnings;
+pub mod next_start;
+pub mod unreached;
+pub mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -42,15 +42,10 @@ use crate::policy::lag::Lag;
 use crate::policy::next_start::NextStart;
 use crate::policy::reachability::Reachability;
 use crate::sys::Deadline;
-use crate::types::{
-    About, HbaReport, KeptAside, KeptEntry, KeptVersion, LostCommits, NodeName, Pending, Reply, Timeline,
-};
+use crate::types::{About, HbaReport, KeptAside, KeptVersion, LostCommits, NodeName, Pending, Reply, Timeline};
 
 /// What each node has published. The value of a stopped instance stays until its node leaves the cluster. All texts are
 /// printable ASCII.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read_about(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, About>, ClusterError> {
     let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter().filter_map(|entry| {
         let about = formats::decode_with(cluster, &ABOUT, Some(&entry.node), &entry.value, parse_about)?.ok()?;
@@ -60,15 +55,12 @@ pub fn read_about(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<Node
 }
 
 /// Publishes this node's [`about_text`].
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn publish_about(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting_text(cluster, &ABOUT, Some(text), None), deadline)
 }
 
 /// The states that the nodes have explained, each with its reason.
-pub(crate) fn read_reasons(cluster: &Cluster, deadline: Deadline) -> Result<Reasons, ClusterError> {
+pub fn read_reasons(cluster: &Cluster, deadline: Deadline) -> Result<Reasons, ClusterError> {
     let entries = attributes::texts(cluster, &REASON, deadline)?.into_iter().filter_map(|entry| {
         let (state, reason) = entry.value.split_once('|')?;
         Some((entry.node, (state.to_owned(), plain(reason))))
@@ -77,18 +69,12 @@ pub(crate) fn read_reasons(cluster: &Cluster, deadline: Deadline) -> Result<Reas
 }
 
 /// Publishes why this node's instance is in that state.
-pub(crate) fn publish_reason(
-    cluster: &Cluster,
-    state: &str,
-    reason: &str,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
+pub fn publish_reason(cluster: &Cluster, state: &str, reason: &str, deadline: Deadline) -> Result<(), ClusterError> {
     let text = format!("{state}|{}", plain(reason));
     complete(attributes::begin_setting_text(cluster, &REASON, Some(&text), None), deadline)
 }
 
 /// The attribute's value.
-#[must_use]
 pub fn about_text(about: &About) -> String {
     let sizes = about.sizes.iter().map(|(name, value)| format!("{name}:{value}"));
     let pending = about.pending.iter().map(|Pending { name, values }| match values {
@@ -118,7 +104,6 @@ pub fn about_text(about: &About) -> String {
 }
 
 /// Reads the attribute's value.
-#[must_use]
 pub fn parse_about(text: &str) -> Option<About> {
     let field = |key: &str| text.split('|').find_map(|field| field.strip_prefix(key)?.strip_prefix('=')).map(plain);
     let size = |word: &str| word.split_once(':').map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -136,34 +121,34 @@ pub fn parse_about(text: &str) -> Option<About> {
 }
 
 /// Adds the field about `pg_hba.conf` to an [`about_text`].
-pub(crate) fn with_hba(about: String, report: &str) -> String {
+pub fn with_hba(about: String, report: &str) -> String {
     if report.is_empty() { about } else { format!("{about}|hba={}", plain(report)) }
 }
 
 /// That field of each node that has it.
-pub(crate) fn read_hba(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, HbaReport>, ClusterError> {
+pub fn read_hba(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, HbaReport>, ClusterError> {
     let all = read_about_files(cluster, deadline)?.into_iter();
     Ok(all.filter_map(|(node, (hba, _))| Some((node, hba?))).collect())
 }
 
 /// Adds the field by which a drill knows that the machine was reset.
-pub(crate) fn with_boot(about: String, id: &str) -> String {
+pub fn with_boot(about: String, id: &str) -> String {
     if id.is_empty() { about } else { format!("{about}|boot={}", plain(id)) }
 }
 
 /// That field of an [`about_text`].
-pub(crate) fn parse_boot(about: &str) -> Option<String> {
+pub fn parse_boot(about: &str) -> Option<String> {
     about.split('|').find_map(|field| field.strip_prefix("boot=")).map(plain)
 }
 
 /// That field of each node that has it.
-pub(crate) fn read_boots(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
+pub fn read_boots(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
     let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter();
     Ok(entries.filter_map(|entry| Some((entry.node, parse_boot(&entry.value)?))).collect())
 }
 
 /// What each node tells about its files: that field, and those of [`next_start`].
-pub(crate) fn read_about_files(
+pub fn read_about_files(
     cluster: &Cluster,
     deadline: Deadline,
 ) -> Result<BTreeMap<NodeName, (Option<HbaReport>, NextStart)>, ClusterError> {
@@ -173,7 +158,7 @@ pub(crate) fn read_about_files(
 }
 
 /// The field of [`unreached`] of each node that has it.
-pub(crate) fn read_reachability(cluster: &Cluster, deadline: Deadline) -> Result<Reachability, ClusterError> {
+pub fn read_reachability(cluster: &Cluster, deadline: Deadline) -> Result<Reachability, ClusterError> {
     let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter();
     let all = entries.map(|entry| (entry.node, unreached::parse(&entry.value)));
     Ok(Reachability(all.filter(|(_, failures)| !failures.is_empty()).collect()))
@@ -198,14 +183,12 @@ fn parse_reply(text: &str) -> Option<(u64, Reply)> {
 }
 
 /// The attribute's value.
-#[must_use]
 pub fn lag_text(lags: &[Lag]) -> String {
     let entry = |Lag { node, behind, unreplayed }: &Lag| format!("{node} {behind} {unreplayed}");
     lags.iter().map(entry).collect::<Vec<_>>().join(",")
 }
 
 /// Reads the attribute's value; empty unless all of it can be read.
-#[must_use]
 pub fn parse_lag(text: &str) -> Vec<Lag> {
     let entry = |text: &str| {
         let [node, behind, unreplayed] = text.split(' ').collect::<Vec<_>>()[..] else { return None };
@@ -215,18 +198,12 @@ pub fn parse_lag(text: &str) -> Vec<Lag> {
 }
 
 /// Publishes this primary's [`lag_text`].
-///
-/// # Errors
-/// When the write fails.
 pub fn publish_lag(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
     let value = Some(text).filter(|text| !text.is_empty());
     complete(attributes::begin_setting_text(cluster, &LAG, value, None), deadline)
 }
 
 /// What each node has published. A demotion leaves the attribute, so only the primary's means anything.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read_lag(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Vec<Lag>)>, ClusterError> {
     Ok(attributes::texts(cluster, &LAG, deadline)?
         .into_iter()
@@ -238,23 +215,10 @@ pub fn read_lag(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, 
 const MAX_KEPT: usize = 20;
 
 /// Replaces a node's list. An unchanged one starts no transition.
-///
-/// # Errors
-/// When the write fails.
 pub fn publish_kept(
     cluster: &Cluster,
     node: &NodeName,
     kept: &[KeptAside],
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
-    publish_kept_entries(cluster, node, &Vec::from_iter(kept.iter().map(|kept| (kept.clone(), None))), deadline)
-}
-
-/// The same with the versions.
-pub(crate) fn publish_kept_entries(
-    cluster: &Cluster,
-    node: &NodeName,
-    kept: &[KeptEntry],
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     let text = (!kept.is_empty()).then(|| kept_text(kept));
@@ -262,14 +226,7 @@ pub(crate) fn publish_kept_entries(
 }
 
 /// The lists of the nodes that have one, present or not; `None` for one that is damaged or in a newer format.
-#[must_use]
 pub fn read_kept(cluster: &Cluster, cib: &Cib) -> Vec<(NodeName, Option<Vec<KeptAside>>)> {
-    let summaries = |list: Vec<KeptEntry>| list.into_iter().map(|(kept, _)| kept).collect();
-    read_kept_entries(cluster, cib).into_iter().map(|(node, list)| (node, list.map(summaries))).collect()
-}
-
-/// The same with the versions.
-pub(crate) fn read_kept_entries(cluster: &Cluster, cib: &Cib) -> Vec<(NodeName, Option<Vec<KeptEntry>>)> {
     let (name, nodes) = (kept_attribute(cluster), cib.node_attributes().into_iter());
     nodes.filter_map(|(node, attributes)| Some((node.parse().ok()?, parse_kept(attributes.get(&name)?)))).collect()
 }
@@ -278,8 +235,8 @@ fn kept_attribute(cluster: &Cluster) -> String {
     KEPT.name(&cluster.resource)
 }
 
-fn kept_text(kept: &[KeptEntry]) -> String {
-    let entry = |(kept, version): &KeptEntry| {
+fn kept_text(kept: &[KeptAside]) -> String {
+    let entry = |kept: &KeptAside| {
         let bytes = kept.bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string());
         // 0.5.0 takes any word but the first for "commits".
         let commits = match kept.commits {
@@ -288,7 +245,7 @@ fn kept_text(kept: &[KeptEntry]) -> String {
             LostCommits::MaybeAcknowledged(count) => format!("commits={count}"),
             LostCommits::Unknown => "commits".to_owned(),
         };
-        let version = match version {
+        let version = match kept.version {
             Some(KeptVersion { major, is_linked: true }) => format!(" linked {major}"),
             Some(KeptVersion { major, is_linked: false }) => format!(" whole {major}"),
             None => String::new(),
@@ -307,18 +264,18 @@ fn parse_commits(word: &str) -> LostCommits {
     }
 }
 
-fn parse_kept(text: &str) -> Option<Vec<KeptEntry>> {
+fn parse_kept(text: &str) -> Option<Vec<KeptAside>> {
     let entry = |text: &str| {
         let mut words = text.split_whitespace();
         let (name, bytes) = (free_text(words.next()?), words.next()?.parse().ok());
-        let kept = KeptAside { name, bytes, commits: parse_commits(words.next()?) };
+        let commits = parse_commits(words.next()?);
         let version = match (words.next(), words.next().and_then(|major| major.parse().ok())) {
             (Some(kind @ ("whole" | "linked")), Some(major)) => {
                 Some(KeptVersion { major, is_linked: kind == "linked" })
             }
             _ => None,
         };
-        Some((kept, version))
+        Some(KeptAside { name, bytes, commits, version })
     };
     formats::newer_version(text).is_none().then(|| text.split(';').map(entry).collect())?
 }
@@ -357,8 +314,7 @@ mod tests {
                     20261005T080041Z-3-0-1 7 commits=95; 20261006T080041Z-3-0-1 7 unacknowledged=2";
         let kept = parse_kept(list).unwrap();
         assert_eq!(kept_text(&kept), list);
-        assert_eq!(kept[3].1, Some(KeptVersion { major: 15, is_linked: true }));
-        let kept: Vec<_> = kept.into_iter().map(|(kept, _)| kept).collect();
+        assert_eq!(kept[3].version, Some(KeptVersion { major: 15, is_linked: true }));
         assert_eq!(kept[0].since().unwrap().plain(), "2026-11-21 22:40:02");
         assert_eq!((kept[0].fork().unwrap().end, kept[1].fork()), ("4F/3000148".parse().unwrap(), None));
         assert_eq!((parse_kept("a typo"), parse_kept(&format!("v2 {list}"))), (None, None));

@@ -11,9 +11,6 @@ use crate::sys::Deadline;
 use crate::types::{NodeName, Timeline};
 
 /// The highest reserved timeline on any node.
-///
-/// # Errors
-/// When the attribute daemon does not answer, or one of the attributes is newer.
 pub fn highest(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
     let name = RESERVED.name(&cluster.resource);
     let mut highest = None;
@@ -26,17 +23,11 @@ pub fn highest(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>
 
 /// The timeline reserved on each node, which shows that the node took part in that promotion. Values that cannot be
 /// read show nothing, and are left out.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn by_node(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Timeline>, ClusterError> {
     Ok(attributes::values(cluster, &RESERVED, deadline)?.into_iter().collect())
 }
 
 /// Reserves the timeline on these nodes, in parallel. One successful write is enough.
-///
-/// # Errors
-/// When every write fails.
 pub fn publish(
     cluster: &Cluster,
     timeline: Timeline,

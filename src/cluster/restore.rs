@@ -13,17 +13,17 @@ fn set_id(cluster: &Cluster) -> String {
 }
 
 /// Has Pacemaker stop all instances for a restore on this node.
-pub(crate) fn hold(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn hold(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     let set = Hold::new(cluster, set_id(cluster));
     set.with(&RESTORE_TARGET_ROLE, "Stopped").with(&RESTORE_ON, node.as_str()).write(deadline)
 }
 
-pub(crate) fn release(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn release(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     Hold::new(cluster, set_id(cluster)).remove(deadline)
 }
 
 /// Replaces all records, and marks the restore as accepted.
-pub(crate) fn accept(
+pub fn accept(
     cluster: &Cluster,
     cib: &Cib,
     record: &Record,
@@ -35,7 +35,7 @@ pub(crate) fn accept(
 }
 
 /// Commands that do the same one after the other, for an administrator to read.
-pub(crate) fn as_commands(cluster: &Cluster, node: &NodeName, is_synchronous: bool) -> Vec<String> {
+pub fn as_commands(cluster: &Cluster, node: &NodeName, is_synchronous: bool) -> Vec<String> {
     let update =
         |name: &str, value| format!("{} --update '{value}'", super::record::property_words(cluster, name).join(" "));
     let mut commands = vec![update(&record_name(cluster), format!("SYSTEM {node} HISTORY"))];

@@ -5,63 +5,34 @@
 
 use super::cib::Cib;
 use super::table::REQUEST;
-use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::{Deadline, Program};
-use crate::types::{NodeName, NodeOrder, Order};
+use crate::types::Element;
+use crate::types::{NodeName, Order};
 
 /// Leaves an order for a node's next failing start. `None` takes it back.
-///
-/// # Errors
-/// When the write fails.
 pub fn set_order(
     cluster: &Cluster,
     node: &NodeName,
     order: Option<&Order>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    set_node_order(cluster, node, order.map(NodeOrder::from).as_ref(), deadline)
-}
-
-/// [`set_order`] for any task.
-pub(crate) fn set_node_order(
-    cluster: &Cluster,
-    node: &NodeName,
-    order: Option<&NodeOrder>,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
     complete(attributes::begin_setting(cluster, &REQUEST, order, Some(node)), deadline)
 }
 
 /// The order that was left for a node.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn order(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Option<Order>, ClusterError> {
-    Ok(node_order(cluster, node, deadline)?.and_then(|order| order.as_released()))
-}
-
-/// [`order`] for any task.
-pub(crate) fn node_order(
-    cluster: &Cluster,
-    node: &NodeName,
-    deadline: Deadline,
-) -> Result<Option<NodeOrder>, ClusterError> {
     let orders = attributes::values(cluster, &REQUEST, deadline)?;
     Ok(orders.into_iter().find(|(holder, _)| holder == node).map(|(_, order)| order))
 }
 
 /// Makes Pacemaker forget the resource's failures on a node.
-///
-/// # Errors
-/// When the tool fails.
 pub fn clean_up(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     let arguments = ["--cleanup", "--resource", &cluster.resource, "--node", node.as_str()];
     Ok(Program::new("crm_resource").args(arguments).run(deadline).map(drop)?)
 }
 
 /// The CIB without those failures, for a simulation.
-#[must_use]
 pub fn cleaned_up(cluster: &Cluster, node: &NodeName, mut cib: Cib) -> Cib {
     let (count, result) = (format!("fail-count-{}#", cluster.resource), format!("{}_last_failure_0", cluster.resource));
     let stays = |element: &Element| !element.get("name").starts_with(&count) && element.get("id") != result;

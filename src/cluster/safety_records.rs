@@ -20,15 +20,14 @@
 //! rules for texts that cannot be read. An agent from before `given-up` reads that word as a time and keeps waiting for the node;
 //! the command that it names, which removes the attribute, still works for it.
 
-use roxmltree::Document;
-
 use super::table::{ANNOUNCED, Announced, Codec, DISQUALIFICATION, FINAL_POSITION, RANK, RECORD, Row};
-use super::{Cluster, ClusterError, ballots, bounded, claim, formats, record};
+use super::{Cluster, ClusterError, ballots, claim, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::words::Commands;
 use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Program, Running, now};
+use crate::types::xml_document;
 use crate::types::{Moment, NodeName, Position, Recorded, Stored, SystemId, is_true};
 
 /// Stands in place of the time in a final position that was given up.
@@ -38,22 +37,19 @@ const GIVEN_UP: &str = "given-up";
 const REMOTE: &str = "/cib/configuration/resources//*[@provider='pacemaker' and @type='remote' or @name='remote-node']";
 
 /// Reads the record and the permanent attributes. It is no error if there are none.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterError> {
     read_with_copy(cluster, deadline).map(|(durable, _)| durable)
 }
 
 /// The same, with what was found of the record of synchronous commits.
-pub(crate) fn read_with_copy(cluster: &Cluster, deadline: Deadline) -> Result<(Durable, Found), ClusterError> {
+pub fn read_with_copy(cluster: &Cluster, deadline: Deadline) -> Result<(Durable, Found), ClusterError> {
     let (record, announced) = (record::record_name(cluster), record::announced_name(cluster));
     let names = format!("@name='{record}' or @name='{announced}' or @name='{}'", claim::name(cluster));
     let path = format!(
         "/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[{names}]|{REMOTE}|{}",
         claim::EPOCHS_AND_COPIES
     );
-    let text = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
+    let text = super::query_cib(&path, deadline)?;
     read_durable(cluster, &text, || claim::admin_epoch(deadline))
 }
 
@@ -76,7 +72,7 @@ pub(super) fn read_durable(
 }
 
 fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Durable, ClusterError> {
-    let document = Document::parse(xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
+    let document = xml_document(xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
     let mut durable = Durable::default();
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
         let (name, value) = (pair.attribute("name").unwrap_or_default(), pair.attribute("value").unwrap_or_default());
@@ -139,9 +135,6 @@ fn remote_node<'a>(element: roxmltree::Node<'a, '_>) -> Option<&'a str> {
 
 /// Starts recording the final position of a stopped node, with its database's system identifier and the position
 /// that its standbys had confirmed. `None` removes it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_writing_final_position(
     cluster: &Cluster,
     node: &NodeName,
@@ -168,7 +161,6 @@ fn final_position_text(at: Position, system: Option<SystemId>, confirmed: Option
 
 /// The command by which an administrator gives up a stopped node's WAL up to its final position. Removing the attribute
 /// would not be enough: the node's next failed start would write it again.
-#[must_use]
 pub fn give_up_command(cluster: &Cluster, node: &NodeName, left: Position) -> String {
     format!(
         "crm_attribute --type nodes --node {node} --name {} --update \"{}\"",
@@ -182,9 +174,6 @@ pub(super) fn given_up_text(Position { timeline, end }: Position) -> String {
 }
 
 /// Starts disqualifying a node from promotion. `None` reinstates it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_writing_disqualification(
     cluster: &Cluster,
     node: &NodeName,
@@ -198,13 +187,11 @@ pub fn begin_writing_disqualification(
 }
 
 /// The command by which an administrator reinstates a node, giving up the WAL that it lacks.
-#[must_use]
 pub fn reinstate_command(cluster: &Cluster, node: &NodeName) -> String {
     removal(&lacks_name(cluster), node)
 }
 
 /// The command that removes an entry.
-#[must_use]
 pub fn remove_command(cluster: &Cluster, entry: &Stored) -> String {
     match entry {
         Stored::Record => record::remove_command(cluster),

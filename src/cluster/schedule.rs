@@ -11,7 +11,7 @@ use crate::sys::Deadline;
 use crate::types::{Moment, for_shell};
 
 /// All of them, the earliest first.
-pub(crate) fn read(cib: &Cib, cluster: &Cluster) -> Vec<Scheduled> {
+pub fn read(cib: &Cib, cluster: &Cluster) -> Vec<Scheduled> {
     let prefix = SCHEDULED.name(&cluster.resource);
     let mut entries = Vec::new();
     for (name, text) in Index::of(&cib.root).properties() {
@@ -25,12 +25,16 @@ pub(crate) fn read(cib: &Cib, cluster: &Cluster) -> Vec<Scheduled> {
     entries
 }
 
-pub(crate) fn write(cluster: &Cluster, entry: &Scheduled, deadline: Deadline) -> Result<(), ClusterError> {
-    write_properties(cluster, &property_xml(cluster, None, &name(cluster, entry), &SCHEDULED.encode(entry)), deadline)
+pub fn write(cluster: &Cluster, entry: &Scheduled, deadline: Deadline) -> Result<(), ClusterError> {
+    write_properties(
+        cluster,
+        vec![property_xml(cluster, None, &name(cluster, entry), &SCHEDULED.encode(entry))],
+        deadline,
+    )
 }
 
 /// What [`write()`] does, as a command.
-pub(crate) fn write_command(cluster: &Cluster, entry: &Scheduled) -> String {
+pub fn write_command(cluster: &Cluster, entry: &Scheduled) -> String {
     format!(
         "{} --update {}",
         property_words(cluster, &name(cluster, entry)).join(" "),
@@ -38,12 +42,12 @@ pub(crate) fn write_command(cluster: &Cluster, entry: &Scheduled) -> String {
     )
 }
 
-pub(crate) fn remove(cluster: &Cluster, entry: &Scheduled, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn remove(cluster: &Cluster, entry: &Scheduled, deadline: Deadline) -> Result<(), ClusterError> {
     delete(&format!("//crm_config//nvpair[@name='{}']", name(cluster, entry)), deadline)
 }
 
 /// What [`remove`] does, as a command.
-pub(crate) fn remove_command(cluster: &Cluster, entry: &Scheduled) -> String {
+pub fn remove_command(cluster: &Cluster, entry: &Scheduled) -> String {
     format!("{} --delete", property_words(cluster, &name(cluster, entry)).join(" "))
 }
 

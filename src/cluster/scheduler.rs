@@ -3,18 +3,15 @@
 //! Both tools get a copy, so they describe the same moment, wait for no daemon, and can be asked "what if".
 
 use super::cib::{Cib, role};
-use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, members, scores, state};
 use crate::policy::election::scores::Scores;
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::sys::{Deadline, MemoryFile, Program};
+use crate::types::Element;
 use crate::types::{ExitCode, NodeName, Role, Score};
 
 /// The output of `crm_mon`.
-///
-/// # Errors
-/// When the tool fails, as it does for a CIB of a newer Pacemaker.
 pub fn monitor(cib: &Cib, deadline: Deadline) -> Result<Element, ClusterError> {
     let tool = Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]);
     let file = cib.edited(&mut forget_former_role).as_file(&tool)?;
@@ -37,15 +34,12 @@ fn forget_former_role(history: &mut Element) {
 }
 
 /// The status of the cluster and of this resource.
-///
-/// # Errors
-/// As [`monitor`].
 pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
     read_status(&monitor(cib, deadline)?, cib, definition)
 }
 
 /// The same, but the tool asks Pacemaker itself. Its answer may be newer than this CIB.
-pub(crate) fn live_status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
+pub fn live_status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
     let tool = Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]);
     read_status(&result("crm_mon", &tool, deadline)?, cib, definition)
 }
@@ -58,9 +52,6 @@ fn read_status(root: &Element, cib: &Cib, definition: &Definition) -> Result<Sta
 }
 
 /// What Pacemaker would do, if these nodes were lost. Where it runs its fence devices is left out.
-///
-/// # Errors
-/// When the tool fails, as it does for a CIB of a newer Pacemaker.
 pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Planned>, ClusterError> {
     let (root, _) = simulate(&having_lost(cib, lost), "--run", deadline)?;
     let primitives = cib.root.all("primitive");
@@ -80,9 +71,6 @@ fn having_lost(cib: &Cib, lost: &[NodeName]) -> Cib {
 }
 
 /// The CIB after Pacemaker has carried out its plan, if every action succeeds.
-///
-/// # Errors
-/// As [`plan`].
 pub fn outcome(cib: &Cib, deadline: Deadline) -> Result<Cib, ClusterError> {
     let (_, output) = simulate(cib, "--simulate", deadline)?;
     let text = std::fs::read_to_string(output.path()).unwrap_or_default();
@@ -98,7 +86,6 @@ fn simulate(cib: &Cib, mode: &str, limit: Deadline) -> Result<(Element, MemoryFi
 }
 
 /// A copy of the CIB with these promotion scores, and with or without quorum.
-#[must_use]
 pub fn supposing(cib: &Cib, cluster: &Cluster, scores: &Scores, has_quorum: bool) -> Cib {
     let (name, mut score) = (scores::score_name(cluster), None);
     // The status comes last, and a node's sets of attributes come after its `node_state`.

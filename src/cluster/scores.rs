@@ -10,17 +10,13 @@ use crate::sys::{Deadline, Pace, Program, ProgramError, Running};
 use crate::types::{NodeName, Score};
 
 /// The scores of all nodes. A value that is not a number counts as no score.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Score>, ClusterError> {
     Ok(attributes::values(cluster, &SCORE, deadline)?.into_iter().collect())
 }
 
 /// Writes scores in parallel. `None` removes a score.
 ///
-/// # Errors
-/// When one of them cannot be written; the others are.
+/// Fails when one of them cannot be written; the others are.
 pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: Deadline) -> Result<(), ClusterError> {
     let write = |(node, score): &(NodeName, Option<Score>)| {
         attributes::begin_setting(cluster, &SCORE, score.as_ref(), Some(node))
@@ -33,9 +29,6 @@ pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: 
 
 /// Writes the score of a remote node. Only `crm_attribute` tells the attribute daemon that a node is remote, and until
 /// then that of Pacemaker 3.0 puts none of its attributes into the CIB (`update_attr_on_host` in `attrd_corosync.c`).
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn write_remote(cluster: &Cluster, node: &NodeName, score: Score, deadline: Deadline) -> Result<(), ClusterError> {
     let (name, update) = (score_name(cluster), format!("--update={score}"));
     let words = ["--lifetime", "reboot", "--node", node.as_str(), "--name", &name, &update];
@@ -43,9 +36,6 @@ pub fn write_remote(cluster: &Cluster, node: &NodeName, score: Score, deadline: 
 }
 
 /// Starts writing the score of a node.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_writing(cluster: &Cluster, node: &NodeName, score: Score) -> Result<Running, ClusterError> {
     attributes::begin_setting(cluster, &SCORE, Some(&score), Some(node))
 }
@@ -70,9 +60,6 @@ fn is_in_configuration(cluster: &Cluster, node: &NodeName, score: Score, deadlin
 }
 
 /// Whether the attribute daemon has a score for that node which the cluster configuration lacks.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn is_erased(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
     match entry_in_configuration(cluster, node, deadline) {
         Err(error) if cib::found_nothing(&error) => Ok(read(cluster, deadline)?.contains_key(node)),
@@ -87,7 +74,7 @@ fn entry_in_configuration(cluster: &Cluster, node: &NodeName, deadline: Deadline
     Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))
 }
 
-pub(crate) fn score_name(cluster: &Cluster) -> String {
+pub fn score_name(cluster: &Cluster) -> String {
     SCORE.name(&cluster.resource)
 }
 
@@ -103,10 +90,10 @@ pub fn let_pacemaker_notice(cluster: &Cluster, scores: &[(NodeName, Score)], dea
 }
 
 /// How many usable failover slots each standby has published.
-pub(crate) fn read_slot_copies(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, u32)>, ClusterError> {
+pub fn read_slot_copies(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, u32)>, ClusterError> {
     super::attributes::values(cluster, &SLOT_COPIES, deadline)
 }
 
-pub(crate) fn publish_slot_copies(cluster: &Cluster, count: u32, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish_slot_copies(cluster: &Cluster, count: u32, deadline: Deadline) -> Result<(), ClusterError> {
     super::finish(super::attributes::begin_setting(cluster, &SLOT_COPIES, Some(&count), None), deadline)
 }

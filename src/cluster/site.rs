@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 
 use super::cib::{Cib, role};
 use super::table::{Codec, HEARD};
-use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, claim, complete, record, scores};
 use crate::policy::doctor::facts::Placement;
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::Definition;
 use crate::policy::site::facts::{Heard, Site, Ticket};
 use crate::sys::{Deadline, Program};
+use crate::types::Element;
 use crate::types::{NodeName, Position, Record, Recorded, Role, Score};
 
 /// The ticket and the address of this resource. A single cluster has neither.
-pub(crate) fn read(cib: &Cib, definition: &Definition) -> Site {
+pub fn read(cib: &Cib, definition: &Definition) -> Site {
     let parameters = definition.parameters();
     if !parameters.has_other_site() {
         return Site::default();
@@ -27,7 +27,7 @@ pub(crate) fn read(cib: &Cib, definition: &Definition) -> Site {
 }
 
 /// The primitive that has this address. Of several parts it is the one on the interface.
-pub(crate) fn resource_with_ip(cib: &Cib, ip: &str) -> Option<String> {
+pub fn resource_with_ip(cib: &Cib, ip: &str) -> Option<String> {
     let mut parts = super::address::all(cib);
     parts.retain(|part| part.host.as_ref().is_some_and(|host| host.eq_ignore_ascii_case(ip)));
     parts.into_iter().min_by_key(|part| part.kind.is_of_cloud()).map(|part| part.id)
@@ -51,7 +51,7 @@ fn ticket(cib: &Cib, definition: &Definition) -> Option<Ticket> {
 }
 
 /// The constraints between the clone and this address, or its group.
-pub(crate) fn placement(cib: &Cib, definition: &Definition, address: &str) -> Placement {
+pub fn placement(cib: &Cib, definition: &Definition, address: &str) -> Placement {
     let is_ours = |id: &str| id == address || cib.outermost(address).is_some_and(|group| group.get("id") == id);
     let between = |tag: &str, ours, clone| {
         let all = cib.root.at(&format!("configuration/constraints/{tag}")).into_iter();
@@ -76,12 +76,12 @@ pub(crate) fn placement(cib: &Cib, definition: &Definition, address: &str) -> Pl
 }
 
 /// A copy of the CIB in which this ticket restrains nothing, as if it were granted.
-pub(crate) fn supposing_granted(cib: &Cib, ticket: &Ticket) -> Cib {
+pub fn supposing_granted(cib: &Cib, ticket: &Ticket) -> Cib {
     cib.edited(&mut |parent| parent.children.retain(|it| it.tag != "rsc_ticket" || it.get("ticket") != ticket.name))
 }
 
 /// Grants or revokes a ticket that booth does not manage. Its standby flag would outlast both.
-pub(crate) fn set_ticket(name: &str, is_granted: bool, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn set_ticket(name: &str, is_granted: bool, deadline: Deadline) -> Result<(), ClusterError> {
     let change: &[&str] = if is_granted { &["--grant", "--activate"] } else { &["--revoke"] };
     Ok(Program::new("crm_ticket").args(["--ticket", name, "--force"]).args(change).run(bounded(deadline)).map(drop)?)
 }
@@ -89,12 +89,7 @@ pub(crate) fn set_ticket(name: &str, is_granted: bool, deadline: Deadline) -> Re
 /// Makes this the record, and removes the record of synchronous commits, which was about an earlier primary here. Its
 /// epoch and copy go with it, or the removal would pass for a rollback. If that is interrupted, the old one only adds
 /// refusals until the next call.
-pub(crate) fn adopt(
-    cluster: &Cluster,
-    record: &Record,
-    before: &Durable,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
+pub fn adopt(cluster: &Cluster, record: &Record, before: &Durable, deadline: Deadline) -> Result<(), ClusterError> {
     if before.record.as_ref() != Some(record) {
         record::write(cluster, record, deadline)?;
     }
@@ -102,12 +97,12 @@ pub(crate) fn adopt(
 }
 
 /// Publishes what this node has heard. `None` withdraws it.
-pub(crate) fn publish_heard(cluster: &Cluster, heard: Option<&Heard>, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish_heard(cluster: &Cluster, heard: Option<&Heard>, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting(cluster, &HEARD, heard, None), deadline)
 }
 
 /// What each node has heard. A text that cannot be read counts as missing.
-pub(crate) fn read_heard(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Heard>, ClusterError> {
+pub fn read_heard(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Heard>, ClusterError> {
     Ok(attributes::values(cluster, &HEARD, deadline)?.into_iter().collect())
 }
 

@@ -10,30 +10,21 @@ use crate::types::NodeName;
 
 /// Shows in a few words what this node's instance is doing, as the public attribute `<resource>-state`. `None` removes
 /// it.
-///
-/// # Errors
-/// When the write fails.
 pub fn show(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
     complete(begin_showing(cluster, words), deadline)
 }
 
 /// The state that each node shows.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
     Ok(attributes::values(cluster, &STATE, deadline)?.into_iter().collect())
 }
 
 /// [`read_all`], for decisions.
-pub(crate) fn of_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, InstanceState>, ClusterError> {
+pub fn of_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, InstanceState>, ClusterError> {
     Ok(read_all(cluster, deadline)?.into_iter().map(|(node, words)| (node, InstanceState::parse(&words))).collect())
 }
 
 /// Starts [`show`] without waiting for it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_showing(cluster: &Cluster, words: Option<&str>) -> Result<Running, ClusterError> {
     attributes::begin_setting_text(cluster, &STATE, words, None)
 }
@@ -43,9 +34,6 @@ pub(super) fn state_name(cluster: &Cluster) -> String {
 }
 
 /// Makes Pacemaker forget what it knows about that node's instance, and probe it.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn refresh(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     let arguments = ["--refresh", "--resource", &cluster.resource, "--node", node.as_str()];
     Ok(Program::new("crm_resource").args(arguments).run(bounded(deadline)).map(drop)?)
@@ -53,9 +41,6 @@ pub fn refresh(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result
 
 /// Removes that node's monitor results 190 and 191 from the failed actions in `crm_mon`. Unlike `crm_resource
 /// --cleanup`, this keeps real failures and causes no new probe.
-///
-/// # Errors
-/// When the cluster does not answer.
 pub fn unlist_degraded(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     let resource = &cluster.resource;
     let path = format!(

@@ -12,23 +12,23 @@ use crate::sys::Deadline;
 use crate::types::NodeName;
 
 /// Any other value counts as none.
-pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<Tally, ClusterError> {
+pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Tally, ClusterError> {
     let marks = attributes::values(cluster, &TALLY, deadline)?;
     let with = |wanted| marks.iter().filter(|(_, mark)| *mark == wanted).map(|(node, _)| node.clone()).collect();
     Ok(Tally { new: with(Mark::New), counted: with(Mark::Counted) })
 }
 
 /// Publishes that this node has voted.
-pub(crate) fn mark_new(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn mark_new(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting(cluster, &TALLY, Some(&Mark::New), None), deadline)
 }
 
 /// Publishes that a refusal has counted the votes of these nodes.
-pub(crate) fn mark_counted(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
+pub fn mark_counted(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
     attributes::set_on_each(cluster, &TALLY, Some(&Mark::Counted), nodes, deadline).into_iter().collect()
 }
 
 /// Stops waiting for new votes of these nodes. If Pacemaker notifies one node at a time, they may not be asked again.
-pub(crate) fn forget(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
+pub fn forget(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
     attributes::set_on_each(cluster, &TALLY, None, nodes, deadline).into_iter().collect()
 }

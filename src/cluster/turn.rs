@@ -15,21 +15,21 @@ fn any_resource() -> Cluster {
     Cluster::new("")
 }
 
-pub(crate) fn read(deadline: Deadline) -> Result<Entries, ClusterError> {
+pub fn read(deadline: Deadline) -> Result<Entries, ClusterError> {
     Ok(attributes::values(&any_resource(), &TURN, deadline)?.into_iter().collect())
 }
 
 /// `None` removes it. It shows in [`read`] only after Corosync has delivered it.
-pub(crate) fn write(node: &NodeName, entry: Option<&Entry>, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn write(node: &NodeName, entry: Option<&Entry>, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting(&any_resource(), &TURN, entry, Some(node)), deadline)
 }
 
 /// The same text, for the lock file of a node.
-pub(crate) fn text(entry: &Entry) -> String {
+pub fn text(entry: &Entry) -> String {
     entry.print()
 }
 
-pub(crate) fn parse(text: &str) -> Option<Entry> {
+pub fn parse(text: &str) -> Option<Entry> {
     Entry::parse(text)
 }
 

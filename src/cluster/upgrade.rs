@@ -7,16 +7,13 @@ use super::parameter::Change;
 use super::record::{property_tool, record_name};
 use super::reports::field::plain;
 use super::safety_records::{self, left_name, write_permanent};
-use super::table::{
-    Codec, Hex, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_PLAN_IN_HEX, UPGRADE_TARGET_ROLE,
-    WAY_BACK,
-};
-use super::xml::Element;
+use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_TARGET_ROLE, WAY_BACK};
 use super::{Cluster, ClusterError, attributes, bounded, claim, complete};
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::Unfinished;
 use crate::policy::upgrade::rollback::WayBack;
 use crate::sys::{Deadline, now};
+use crate::types::Element;
 use crate::types::{NodeName, Position, Record, Recorded, UpgradeStep};
 
 impl Codec for Plan {
@@ -50,27 +47,23 @@ impl Codec for Unfinished {
 }
 
 /// For an upgrade that has not stopped anything yet. [`end`] withdraws it.
-pub(crate) fn publish_plan(cluster: &Cluster, plan: &Plan, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish_plan(cluster: &Cluster, plan: &Plan, deadline: Deadline) -> Result<(), ClusterError> {
     set(cluster).with(&UPGRADE_PLAN, &plan.print()).write(deadline)
 }
 
 /// The plan with this ID.
-pub(crate) fn plan(cluster: &Cluster, id: u64, deadline: Deadline) -> Result<Option<Plan>, ClusterError> {
+pub fn plan(cluster: &Cluster, id: u64, deadline: Deadline) -> Result<Option<Plan>, ClusterError> {
     let meta = Cib::query(deadline)?.definition(&cluster.resource).map(|it| it.meta).unwrap_or_default();
     let plan = meta.get(&UPGRADE_PLAN.name(&cluster.resource)).and_then(|text| Plan::parse(text));
-    if plan.as_ref().is_some_and(|plan| plan.id == id) {
-        return Ok(plan);
-    }
-    let earlier = attributes::values(cluster, &UPGRADE_PLAN_IN_HEX, deadline)?;
-    Ok(earlier.into_iter().map(|(_, Hex(plan))| plan).find(|plan| plan.id == id))
+    Ok(plan.filter(|plan| plan.id == id))
 }
 
 /// What has come of a node's step: `<id> <step> done [<remark>]`, or `<id> <step> refused <why>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
-    pub(crate) id: u64,
-    pub(crate) step: UpgradeStep,
-    pub(crate) outcome: Result<Option<String>, String>,
+pub struct Answer {
+    pub id: u64,
+    pub step: UpgradeStep,
+    pub outcome: Result<Option<String>, String>,
 }
 
 impl Answer {
@@ -93,11 +86,11 @@ impl Answer {
     }
 }
 
-pub(crate) fn publish_answer(cluster: &Cluster, answer: &Answer, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish_answer(cluster: &Cluster, answer: &Answer, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting_text(cluster, &UPGRADE_ANSWER, Some(&answer.print()), None), deadline)
 }
 
-pub(crate) fn answers(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Answer)>, ClusterError> {
+pub fn answers(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Answer)>, ClusterError> {
     let entries = attributes::texts(cluster, &UPGRADE_ANSWER, deadline)?.into_iter();
     Ok(entries.filter_map(|entry| Some((entry.node, Answer::parse(&entry.value)?))).collect())
 }
@@ -107,23 +100,23 @@ fn set(cluster: &Cluster) -> Hold<'_> {
 }
 
 /// Has Pacemaker stop all instances.
-pub(crate) fn hold(cluster: &Cluster, upgrade: &Unfinished, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn hold(cluster: &Cluster, upgrade: &Unfinished, deadline: Deadline) -> Result<(), ClusterError> {
     set(cluster).with(&UPGRADE_TARGET_ROLE, "Stopped").with(&UNFINISHED_UPGRADE, &upgrade.print()).write(deadline)
 }
 
 /// Whether the upgrade's own `target-role` stops them, and not only an administrator's.
-pub(crate) fn is_held(cluster: &Cluster, cib: &Cib) -> bool {
+pub fn is_held(cluster: &Cluster, cib: &Cib) -> bool {
     let id = Place::upgrade_set(&cluster.resource);
     let stops = |pair: &Element| pair.get("name") == "target-role" && pair.get("value") == "Stopped";
     cib.root.all("meta_attributes").iter().any(|set| set.get("id") == id && set.children.iter().any(stops))
 }
 
 /// Lets it start them, while the upgrade is still shown as unfinished.
-pub(crate) fn release(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn release(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     set(cluster).remove_only(&UPGRADE_TARGET_ROLE, deadline)
 }
 
-pub(crate) fn end(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn end(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     set(cluster).remove(deadline)
 }
 
@@ -132,7 +125,7 @@ fn changes(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Vec<Change> {
 }
 
 /// A parameter that [`commit`] could not change, since it comes from a template or by an id-ref.
-pub(crate) fn unchangeable(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Option<&'static str> {
+pub fn unchangeable(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Option<&'static str> {
     let after = changes(cluster, cib, plan).iter().fold(cib.clone(), |cib, change| change.tried_on(&cib));
     let values = after.definition(&cluster.resource).map(|definition| definition.values).unwrap_or_default();
     plan.changes().into_iter().find(|(name, value)| values.get(*name) != Some(value)).map(|(name, _)| name)
@@ -143,22 +136,17 @@ fn parameters(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Vec<Element> {
 }
 
 /// What the commit writes.
-pub(crate) struct Commit<'a> {
-    pub(crate) plan: &'a Plan,
-    pub(crate) upgrade: &'a Unfinished,
+pub struct Commit<'a> {
+    pub plan: &'a Plan,
+    pub upgrade: &'a Unfinished,
     /// That of the database which the plan leads to.
-    pub(crate) record: &'a Record,
-    pub(crate) is_synchronous: bool,
-    pub(crate) way_back: Option<WayBack>,
+    pub record: &'a Record,
+    pub is_synchronous: bool,
+    pub way_back: Option<WayBack>,
 }
 
 /// Changes the paths and replaces all records, in one write. A rollback does that with the plan the other way round.
-pub(crate) fn commit(
-    cluster: &Cluster,
-    cib: &Cib,
-    commit: &Commit<'_>,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
+pub fn commit(cluster: &Cluster, cib: &Cib, commit: &Commit<'_>, deadline: Deadline) -> Result<(), ClusterError> {
     let mut sets = parameters(cluster, cib, commit.plan);
     sets.push(set(cluster).with(&UNFINISHED_UPGRADE, &commit.upgrade.print()).into_set());
     let way_back = commit.way_back.as_ref().map(|it| (WAY_BACK.name(&cluster.resource), it.print()));
@@ -166,7 +154,7 @@ pub(crate) fn commit(
 }
 
 /// The way back from this plan, by a CIB in which the old version has stopped. `None` without a record.
-pub(crate) fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on: Vec<String>) -> Option<WayBack> {
+pub fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on: Vec<String>) -> Option<WayBack> {
     let record = cib.durable(cluster).ok()?.record?;
     let of_primary = cib.node_attributes().into_iter().find(|(node, _)| *node == record.primary.as_str());
     Some(WayBack {
@@ -184,18 +172,18 @@ pub(crate) fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on:
 }
 
 /// That of the last upgrade.
-pub(crate) fn way_back(cluster: &Cluster, cib: &Cib) -> Option<WayBack> {
+pub fn way_back(cluster: &Cluster, cib: &Cib) -> Option<WayBack> {
     WayBack::parse(&cib.property(&WAY_BACK.name(&cluster.resource))?)
 }
 
 /// Where the old version's primary has stopped, if it could tell.
-pub(crate) fn old_end(way_back: &WayBack) -> Option<Position> {
+pub fn old_end(way_back: &WayBack) -> Option<Position> {
     safety_records::position(way_back.final_position.as_deref()?)
 }
 
 /// Gives the election back what tells it of the old version's commits. The final position covers all that the record of
 /// synchronous commits does, and needs no vote of a node that has lost its old data by linking.
-pub(crate) fn restore_guard_of_commits(
+pub fn restore_guard_of_commits(
     cluster: &Cluster,
     way_back: &WayBack,
     primary: &NodeName,
@@ -214,13 +202,13 @@ pub(crate) fn restore_guard_of_commits(
 
 /// Mends a CIB from before the commit. Its record is of the old database, and no node can tell the new one's, so the
 /// next election goes by the votes alone.
-pub(crate) fn commit_again(cluster: &Cluster, cib: &Cib, plan: &Plan, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn commit_again(cluster: &Cluster, cib: &Cib, plan: &Plan, deadline: Deadline) -> Result<(), ClusterError> {
     property_tool(cluster, &record_name(cluster)).arg("--delete").run(bounded(deadline))?;
     merge_into_primitive(cluster, &parameters(cluster, cib, plan), deadline)
 }
 
 /// Waits until this node's disk has that state.
-pub(crate) fn await_on_disk(upgrade: &Unfinished) -> bool {
+pub fn await_on_disk(upgrade: &Unfinished) -> bool {
     held::await_on_disk(&upgrade.to_string())
 }
 

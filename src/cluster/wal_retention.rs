@@ -20,9 +20,6 @@ use crate::sys::{Deadline, Running};
 use crate::types::{Hold, Lsn, NodeName};
 
 /// The primary's hold, with the primary itself added as a member. `None` when no node has one, more than one has, or it cannot be read.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read_hold(cluster: &Cluster, deadline: Deadline) -> Result<Option<Hold>, ClusterError> {
     let entries = attributes::texts(cluster, &HOLD, deadline)?;
     let [entry] = entries.as_slice() else { return Ok(None) };
@@ -31,9 +28,6 @@ pub fn read_hold(cluster: &Cluster, deadline: Deadline) -> Result<Option<Hold>, 
 }
 
 /// Starts publishing this node's hold, which is given as text. `None` withdraws it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_publishing_hold(cluster: &Cluster, hold: Option<&str>) -> Result<Running, ClusterError> {
     attributes::begin_setting_text(cluster, &HOLD, hold, None)
 }
@@ -70,9 +64,6 @@ fn parse_member(text: &str) -> Result<(NodeName, Option<Lsn>), ()> {
 
 /// The oldest WAL that this primary has published. Other nodes' values are ignored: a former primary may not have
 /// withdrawn its own.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
 pub fn read_oldest(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
     let entries = attributes::texts(cluster, &OLDEST, deadline)?;
     let entry = entries.iter().find(|entry| entry.node == *primary);
@@ -80,9 +71,6 @@ pub fn read_oldest(cluster: &Cluster, primary: &NodeName, deadline: Deadline) ->
 }
 
 /// Starts publishing this primary's oldest WAL. `None` withdraws it.
-///
-/// # Errors
-/// When the tool cannot be started.
 pub fn begin_publishing_oldest(cluster: &Cluster, oldest: Option<&str>) -> Result<Running, ClusterError> {
     attributes::begin_setting_text(cluster, &OLDEST, oldest, None)
 }

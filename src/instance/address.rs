@@ -24,7 +24,7 @@ const COMMITTING: &str = "select (extract(epoch from pg_postmaster_start_time())
     pg_stat_replication where application_name <> 'pgbaton' and sync_state is distinct from 'async'))";
 
 /// Whether this node has the address. A `bind` would not tell under `ip_nonlocal_bind`.
-pub(crate) fn is_local(address: IpAddr) -> bool {
+pub fn is_local(address: IpAddr) -> bool {
     is_here(address) == Some(true) || has_local_route(address, Deadline::after(ANSWER))
 }
 
@@ -36,7 +36,7 @@ fn has_local_route(address: IpAddr, deadline: Deadline) -> bool {
 
 /// Whether an interface has it, or `None` if that cannot be found out. All of 127.0.0.0/8 is local, though only one
 /// address is listed.
-pub(crate) fn is_here(address: IpAddr) -> Option<bool> {
+pub fn is_here(address: IpAddr) -> Option<bool> {
     let is_it = |found: SockaddrStorage| match address {
         IpAddr::V4(wanted) => found.as_sockaddr_in().is_some_and(|it| it.ip() == wanted),
         IpAddr::V6(wanted) => found.as_sockaddr_in6().is_some_and(|it| it.ip() == wanted),
@@ -46,20 +46,20 @@ pub(crate) fn is_here(address: IpAddr) -> Option<bool> {
 
 /// The way to whichever server has an address.
 #[derive(Clone, Debug)]
-pub(crate) struct Probe {
+pub struct Probe {
     instance: Instance,
     address: IpAddr,
     route: Result<Route, String>,
 }
 
 impl Probe {
-    pub(crate) fn new(instance: &Instance, address: IpAddr, deadline: Deadline) -> Self {
+    pub fn new(instance: &Instance, address: IpAddr, deadline: Deadline) -> Self {
         let route = Route::upstream(instance, deadline).map(|route| route.to(instance, &address.to_string(), deadline));
         Probe { instance: instance.clone(), address, route }
     }
 
     /// It runs no program. The connection is closed at once, since a server that shuts down would wait for it.
-    pub(crate) fn handshake(&self) -> Handshake {
+    pub fn handshake(&self) -> Handshake {
         let Ok(port) = self.instance.parameters.pgport() else { return Handshake::Unanswered };
         match TcpStream::connect_timeout(&(self.address, port).into(), QUICK_HANDSHAKE) {
             Ok(_) => Handshake::Accepted,
@@ -70,7 +70,7 @@ impl Probe {
 
     /// When the server there has started, if it is a primary that can commit. This node's own server is asked through
     /// its socket, since `pg_hba.conf` may keep a node from replicating from itself.
-    pub(crate) fn committing_server(&self) -> Result<u64, String> {
+    pub fn committing_server(&self) -> Result<u64, String> {
         let port = self.instance.parameters.pgport().map_err(|error| error.to_string())?;
         TcpStream::connect_timeout(&(self.address, port).into(), HANDSHAKE).map_err(|error| error.to_string())?;
         let route = match is_local(self.address) {
@@ -83,7 +83,7 @@ impl Probe {
 }
 
 /// The processes of the clients of this node's server. `None` unless it is a primary.
-pub(crate) fn local_backends(instance: &Instance) -> Option<Vec<u32>> {
+pub fn local_backends(instance: &Instance) -> Option<Vec<u32>> {
     let sql = "select pid from pg_stat_activity where datid is not null and not pg_is_in_recovery()".to_owned();
     let answer = Route::local(instance)?.ask(instance, &[SQL], &[sql], Deadline::after(ANSWER)).ok()?;
     let pids: Vec<_> = answer.all("pid").iter().filter_map(|pid| pid.parse().ok()).collect();

@@ -24,11 +24,11 @@ const READ_ONLY_DATABASES: &str = "select datname as read_only_database from pg_
     and exists (select from unnest(setconfig) as entry where entry like 'default_transaction_read_only=%')";
 
 /// The statements for [`read`], for a session that has kept the server's defaults.
-pub(crate) fn statements() -> Vec<String> {
+pub fn statements() -> Vec<String> {
     vec![CONNECTIONS.to_owned(), READ_ONLY.to_owned(), READ_ONLY_DATABASES.to_owned()]
 }
 
-pub(crate) fn read(answer: &Answer) -> Option<Admission> {
+pub fn read(answer: &Answer) -> Option<Admission> {
     let is_read_only = answer.text("read_only")? == "t";
     let name = |name: &str| (!name.is_empty()).then(|| name.to_owned());
     let read_only_in = answer.all("read_only_database").into_iter().map(name).collect();

@@ -53,7 +53,6 @@ const ALL_SETTINGS: &str = "select string_agg(name || '=' || hashtext(setting), 
      from pg_settings where source in ('default', 'configuration file')";
 
 /// The functions that `pg_rewind` needs and this role may not call, and `TEMP` if it lacks that before version 14.
-#[must_use]
 pub fn rewind_rights() -> String {
     format!(
         "select string_agg(name, ' ') as denied from (select name from unnest(array['{}']) as name \
@@ -65,7 +64,6 @@ pub fn rewind_rights() -> String {
 }
 
 /// The statements that a server of this major version understands.
-#[must_use]
 pub fn statements(version: u32) -> Vec<String> {
     let names = SETTINGS.iter().filter(|(_, since)| *since <= version).map(|(name, _)| name).chain(&SIZES);
     names

@@ -7,14 +7,14 @@ use std::time::Duration;
 use crate::sys::{Deadline, each_concurrently, in_time};
 
 /// Enough for a first packet that is not lost.
-pub(crate) const BRIEF: Duration = Duration::from_millis(200);
+pub const BRIEF: Duration = Duration::from_millis(200);
 
 /// TCP repeats a lost one after a second.
-pub(crate) const PATIENT: Duration = Duration::from_millis(1300);
+pub const PATIENT: Duration = Duration::from_millis(1300);
 
 /// Whether any address of the host accepts a connection. `None` for a Unix socket, or a name that is not resolved within
 /// `patience`.
-pub(crate) fn is_accepted(host: &str, port: u16, patience: Duration) -> Option<bool> {
+pub fn is_accepted(host: &str, port: u16, patience: Duration) -> Option<bool> {
     if host.is_empty() || host.starts_with(['/', '@']) {
         return None;
     }

@@ -33,21 +33,21 @@ const FIRST_USER_OID: u32 = 16_384;
 
 /// The paths of an instance, which need not exist yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Paths {
-    pub(crate) major: u32,
-    pub(crate) bindir: PathBuf,
-    pub(crate) data: PathBuf,
+pub struct Paths {
+    pub major: u32,
+    pub bindir: PathBuf,
+    pub data: PathBuf,
     /// `postgresql.conf`.
-    pub(crate) config: PathBuf,
+    pub config: PathBuf,
 }
 
 /// The installed versions, or only that in `bindir`, each with its default paths. The newest is the last.
-pub(crate) fn installed(bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
+pub fn installed(bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
     installed_for(&Parameters::read(|_| None).system_user, bindir)
 }
 
 /// The same for a resource with this `system_user`, who runs the programs.
-pub(crate) fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
+pub fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
     let user = || Owner::lookup(user).map_err(|error| error.to_string());
     if let Some(bindir) = bindir {
         return Ok(vec![defaults(bindir.to_owned(), &user()?).map_err(|why| format!("{why}; correct --bindir"))?]);
@@ -69,7 +69,7 @@ pub(crate) fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Pat
 }
 
 /// Where SUSE has the programs of this version.
-pub(crate) fn suses_programs(major: u32) -> PathBuf {
+pub fn suses_programs(major: u32) -> PathBuf {
     format!("{SUSE}{major}/bin").into()
 }
 
@@ -111,7 +111,7 @@ fn data_of((name, default): &(String, PathBuf)) -> PathBuf {
 }
 
 /// The instances that the packages of these versions know.
-pub(crate) fn instances(installed: &[Paths]) -> Vec<Paths> {
+pub fn instances(installed: &[Paths]) -> Vec<Paths> {
     let of_debian = |version: &Paths, directory: PathBuf| {
         let asked = Paths { config: directory.join(CONFIG), data: directory, ..version.clone() };
         let data = settings::read_one(&asked.instance(), "data_directory", Deadline::after(PATIENCE))?;
@@ -130,7 +130,7 @@ pub(crate) fn instances(installed: &[Paths]) -> Vec<Paths> {
 }
 
 /// The instance in `data`, else the only one, else the place for a new one.
-pub(crate) fn find(installed: &[Paths], data: Option<&Path>) -> Result<Paths, String> {
+pub fn find(installed: &[Paths], data: Option<&Path>) -> Result<Paths, String> {
     let mut known = instances(installed);
     known.retain(|paths| data.is_none_or(|data| paths.data == data));
     if known.len() > 1 {
@@ -177,55 +177,50 @@ fn major_in(data: &Path) -> Option<u32> {
 }
 
 /// These paths, with the programs of that version or else of the newest.
-pub(crate) fn with_programs(
-    installed: &[Paths],
-    major: Option<u32>,
-    data: &Path,
-    config: &Path,
-) -> Result<Paths, String> {
+pub fn with_programs(installed: &[Paths], major: Option<u32>, data: &Path, config: &Path) -> Result<Paths, String> {
     let fitting = installed.iter().filter(|version| major.is_none_or(|major| version.major == major));
     let version = fitting.max_by_key(|it| (it.data == data, it.major)).ok_or_else(|| not_installed(major))?;
     Ok(Paths { data: data.to_owned(), config: config.to_owned(), ..version.clone() })
 }
 
-pub(crate) fn not_installed(major: Option<u32>) -> String {
+pub fn not_installed(major: Option<u32>) -> String {
     let version = major.map(|major| format!(" {major}")).unwrap_or_default();
     format!("the server of PostgreSQL{version} is not installed; install it, or name its programs with --bindir")
 }
 
 impl Paths {
     /// As parameters of the resource.
-    pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+    pub fn parameters(&self) -> Vec<(&'static str, String)> {
         let paths =
             [("bindir", &self.bindir), ("pgdata", &self.data)].map(|(name, it)| (name, it.display().to_string()));
         paths.into_iter().chain(self.start_opts().map(|options| ("start_opts", options))).collect()
     }
 
-    pub(crate) fn start_opts(&self) -> Option<String> {
+    pub fn start_opts(&self) -> Option<String> {
         let option = format!("config_file={}", self.config.display());
         (self.config != self.data.join(CONFIG)).then(|| format!("-c {}", for_shell(&option)))
     }
 
-    pub(crate) fn instance(&self) -> Instance {
+    pub fn instance(&self) -> Instance {
         let values = self.parameters();
         let read = Parameters::read(|name| values.iter().find(|it| it.0 == name).map(|it| it.1.as_str()));
         Instance::new(&read, "pgsql")
     }
 
     /// What Debian's tools call it, such as `main`.
-    pub(crate) fn debian_name(&self) -> Option<&str> {
+    pub fn debian_name(&self) -> Option<&str> {
         self.config.strip_prefix(format!("{DEBIAN}/{}", self.major)).ok()?.parent()?.to_str()
     }
 
     /// Debian's directory for an instance with this data, if the server reads its configuration elsewhere.
-    pub(crate) fn unused_configuration(&self) -> Option<PathBuf> {
+    pub fn unused_configuration(&self) -> Option<PathBuf> {
         let name = self.data.strip_prefix(format!("/var/lib/postgresql/{}", self.major)).ok()?;
         let directory = Path::new(DEBIAN).join(self.major.to_string()).join(name);
         (self.debian_name().is_none() && directory.join(CONFIG).exists()).then_some(directory)
     }
 
     /// The package's unit that would start it.
-    pub(crate) fn unit(&self) -> Option<String> {
+    pub fn unit(&self) -> Option<String> {
         let unused = self.unused_configuration();
         match self.debian_name().or(unused.as_ref().and_then(|it| it.file_name()?.to_str())) {
             Some(name) => Some(format!("postgresql@{}-{name}.service", self.major)),
@@ -233,12 +228,12 @@ impl Paths {
         }
     }
 
-    pub(crate) fn exists(&self) -> bool {
+    pub fn exists(&self) -> bool {
         self.data.join("PG_VERSION").exists()
     }
 
     /// Whether it has a database, table or tablespace that `initdb` has not made.
-    pub(crate) fn has_user_data(&self) -> bool {
+    pub fn has_user_data(&self) -> bool {
         let databases = below(self.data.join("base"));
         let mut all =
             databases.iter().flat_map(below).chain(databases.clone()).chain(below(self.data.join("pg_tblspc")));
@@ -247,7 +242,7 @@ impl Paths {
 }
 
 /// Reads a file as the instance's system user. A missing one is empty.
-pub(crate) fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> {
+pub fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     match read_as(path, &owner, LARGEST_FILE, Deadline::after(PATIENCE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -257,7 +252,7 @@ pub(crate) fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> 
 
 /// Replaces or creates a file as that user. It gets no permission beyond `most`, nor one that it has lacked.
 /// A link to it stays a link.
-pub(crate) fn write(instance: &Instance, path: &Path, most: u32, bytes: Vec<u8>) -> Result<(), String> {
+pub fn write(instance: &Instance, path: &Path, most: u32, bytes: Vec<u8>) -> Result<(), String> {
     let file = path.to_owned();
     let work = move || {
         let file = fs::canonicalize(&file).unwrap_or(file);

@@ -24,9 +24,6 @@ pub struct Socket {
 
 /// The instance that listens there. The socket's lock file begins as `postmaster.pid` does (`CreateLockFile` in
 /// miscinit.c). Whatever it names is run with the rights of whoever wrote it.
-///
-/// # Errors
-/// When no server listens there, or this user may not look at it.
 pub fn instance_at(socket: &Socket) -> Result<Instance, String> {
     let lock = socket.directory.join(format!(".s.PGSQL.{}.lock", socket.port));
     let nobody = || format!("no server at {}:{}", socket.directory.display(), socket.port);

@@ -4,30 +4,30 @@
 //! `archive`, `directories`, [`rejoin`], [`position`]. `restore` and `upgrade` stand beside the rejoin, whose worker fills their
 //! standbys. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
 
-pub(crate) mod address;
-pub(crate) mod admission;
-pub(crate) mod archive;
+pub mod address;
+pub mod admission;
+pub mod archive;
 pub mod checkup;
-pub(crate) mod directories;
+pub mod directories;
 pub mod files;
-pub(crate) mod handshake;
-pub(crate) mod installation;
+pub mod handshake;
+pub mod installation;
 pub mod listener;
-pub(crate) mod other_site;
+pub mod other_site;
 pub mod peer;
-pub(crate) mod pgbouncer;
+pub mod pgbouncer;
 pub mod portrait;
 pub mod position;
-pub(crate) mod prepared;
+pub mod prepared;
 pub mod process;
-pub(crate) mod psql;
-pub(crate) mod reconnection;
+pub mod psql;
+pub mod reconnection;
 pub mod rejoin;
-pub(crate) mod restore;
+pub mod restore;
 pub mod server;
-pub(crate) mod tickle;
-pub(crate) mod unit;
-pub(crate) mod upgrade;
+pub mod tickle;
+pub mod unit;
+pub mod upgrade;
 pub mod wal;
 
 pub use files::as_owner::AsOwnerError;
@@ -37,8 +37,7 @@ pub use files::settings::SettingsError;
 pub use files::signal_file::SignalFileError;
 pub use process::launch::{LaunchError, Launched};
 pub use process::progress::Watch;
-pub use process::shutdown::{Decoding, EndError, Ending};
-pub use server::archiver::Archiving;
+pub use process::shutdown::{EndError, Ending};
 pub use server::error::SqlError;
 pub use server::observe::Observation;
 pub use server::session::Session;
@@ -68,7 +67,6 @@ pub struct Instance {
 
 impl Instance {
     /// The instance of this resource. Nothing is read yet.
-    #[must_use]
     pub fn new(parameters: &Parameters, resource: &str) -> Self {
         let log_file = Path::new("/var/log/pgbaton").join(format!("{resource}.log"));
         Instance {
@@ -80,40 +78,31 @@ impl Instance {
     }
 
     /// What the readers of this instance have passed over or worked around.
-    #[must_use]
     pub fn remarks(&self) -> &Remarks {
         &self.remarks
     }
 
-    pub(crate) fn parameters(&self) -> &Parameters {
+    pub fn parameters(&self) -> &Parameters {
         &self.parameters
     }
 
     /// The data directory.
-    #[must_use]
     pub fn data_directory(&self) -> &Path {
         self.parameters.data_directory()
     }
 
     /// Where the server's output goes until its logging collector runs.
-    #[must_use]
     pub fn log_file(&self) -> &Path {
         &self.log_file
     }
 
     /// The user that owns the instance according to `system_user`.
-    ///
-    /// # Errors
-    /// When there is no such user.
     pub fn configured_owner(&self) -> Result<Owner, IdentityError> {
         Owner::lookup(&self.parameters.system_user).inspect(|owner| self.remark_on_groups(owner))
     }
 
     /// The instance's system user: the configured one or, if that does not exist, the owner of the data directory. A
     /// typo in the parameter must not make a healthy server look dead.
-    ///
-    /// # Errors
-    /// When neither is a user.
     pub fn owner(&self) -> Result<Owner, IdentityError> {
         let of_directory = || Owner::of_path(self.data_directory()).inspect(|owner| self.remark_on_groups(owner));
         self.configured_owner().or_else(|error| of_directory().ok_or(error))
@@ -126,12 +115,7 @@ impl Instance {
     }
 
     /// The path of one of PostgreSQL's programs.
-    #[must_use]
     pub fn program(&self, name: &str) -> PathBuf {
         self.parameters.bindir.join(name)
     }
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::types::PostmasterStatus;

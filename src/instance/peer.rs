@@ -14,22 +14,17 @@ use super::server::{connect, upstream};
 use crate::instance::psql::{self, Format};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::silence_kind::{
-    HAD_ONLY, NO_ANSWER_WITHIN, SilenceKind, THIS_NODE, UNPROVEN, is_unprotected,
-};
+use crate::policy::silence::{Complaint, SilenceKind, is_unprotected};
 use crate::policy::site::upstream::with_local_port;
 use crate::sys::{Deadline, Program, ProgramError, concurrently};
-use crate::types::{Conninfo, Follow, span};
+use crate::types::{Conninfo, Follow};
 
 /// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
 
-/// A server that has had less time is not said to be silent: on a busy machine, `psql` needs much of that to start.
-const FAIR: Duration = Duration::from_secs(1);
-
 /// Without the first two, the owner of the database could choose the functions and the role. A standby refuses
 /// serializable transactions.
-const SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c statement_timeout=10s \
+pub const SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c statement_timeout=10s \
      -c default_transaction_isolation=read\\ committed";
 
 /// With this, `transaction_read_only` tells whether the server is a standby.
@@ -42,8 +37,6 @@ pub const PHYSICAL: &str = "true";
 /// An ordinary connection.
 pub const SQL: &str = "false";
 
-pub use crate::policy::overview::silence_kind::NO_PASSWORD;
-
 /// The way to one server.
 #[derive(Clone, Debug)]
 pub struct Route(Conninfo);
@@ -54,25 +47,21 @@ pub struct Answer(Vec<(String, String)>);
 
 impl Answer {
     /// The last value of each column.
-    #[must_use]
     pub fn into_pairs(self) -> Pairs {
         self.0.into_iter().collect()
     }
 
     /// The values of a column in all rows. Null is empty.
-    #[must_use]
     pub fn all(&self, column: &str) -> Vec<&str> {
         self.0.iter().filter(|(name, _)| name == column).map(|(_, value)| value.as_str()).collect()
     }
 
     /// The first value of a column.
-    #[must_use]
     pub fn text(&self, column: &str) -> Option<&str> {
         self.all(column).first().copied()
     }
 
     /// The same, parsed.
-    #[must_use]
     pub fn get<T: FromStr>(&self, column: &str) -> Option<T> {
         self.text(column)?.parse().ok()
     }
@@ -80,7 +69,6 @@ impl Answer {
 
 impl Route {
     /// To this instance's server, as the agent's role. `None` if it does not run.
-    #[must_use]
     pub fn local(instance: &Instance) -> Option<Self> {
         let (place, owner) = (connect::certain_place(instance)?, instance.owner().ok()?);
         let to = "".parse::<Conninfo>().ok()?.with("host", &place.host).with("port", &place.port.to_string());
@@ -89,17 +77,11 @@ impl Route {
     }
 
     /// By `primary_conninfo`, as it stands.
-    ///
-    /// # Errors
-    /// When that is empty or cannot be read.
     pub fn upstream(instance: &Instance, deadline: Deadline) -> Result<Self, String> {
         Self::by(instance, upstream::read_from_files(instance, deadline).map_err(|e| e.to_string())?)
     }
 
     /// By a `primary_conninfo` that has been read already.
-    ///
-    /// # Errors
-    /// When it is empty or malformed.
     pub fn by(instance: &Instance, read: upstream::Upstream) -> Result<Self, String> {
         let mut conninfo = read.conninfo.map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
         if conninfo.expose().trim().is_empty() {
@@ -114,13 +96,11 @@ impl Route {
     }
 
     /// The same credentials for the server on another host.
-    #[must_use]
     pub fn to(&self, instance: &Instance, host: &str, deadline: Deadline) -> Self {
         Route(conninfo_to(instance, &self.0, host, deadline))
     }
 
     /// The same, but no password is looked up.
-    #[must_use]
     pub fn without_passfile(&self) -> Self {
         Route(self.0.with("passfile", "/dev/null/none"))
     }
@@ -128,76 +108,67 @@ impl Route {
     /// Like [`Route::ask`], for a port that any user of that host may have bound. Such a listener could ask for the
     /// password in clear text, or relay SCRAM to a real server. Only channel binding prevents both, and it needs TLS.
     ///
-    /// # Errors
-    /// [`UNPROVEN`] if the listener wants a password, or lacks the TLS that is demanded, and so has not shown
-    /// that it is the server.
+    /// Fails with [`Complaint::unproven`] if the listener wants a password, or lacks the TLS that is demanded, and so has not
+    /// shown that it is the server.
     pub fn ask_warily(
         &self,
         instance: &Instance,
         kinds: &[&str],
         sql: &[String],
         limit: Deadline,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, Complaint> {
         match Route(self.0.without_secrets().with("password", "")).without_passfile().ask(instance, kinds, sql, limit) {
-            Err(why) if SilenceKind::of(&why) == SilenceKind::NoPassword => {
+            Err(why) if why.kind == SilenceKind::NoPassword => {
                 let bound = Route(self.0.with("channel_binding", "require"));
-                bound.ask(instance, kinds, sql, limit).map_err(|_| UNPROVEN.to_owned())
+                bound.ask(instance, kinds, sql, limit).map_err(|_| Complaint::unproven())
             }
-            Err(why) if is_unprotected(&why) => Err(UNPROVEN.to_owned()),
+            Err(why) if is_unprotected(&why.text) => Err(Complaint::unproven()),
             answer => answer,
         }
     }
 
     /// Runs the statements over the first of these kinds of connection that the server accepts. A statement that fails
     /// adds nothing to the answer. None may name a secret: they are arguments of a program.
-    ///
-    /// # Errors
-    /// That a password is missing, else why the first kind was refused, or that time ran out.
-    pub fn ask(&self, instance: &Instance, kinds: &[&str], sql: &[String], limit: Deadline) -> Result<Answer, String> {
-        self.ask_with(&format!("{SETTINGS} {WRITABLE}"), instance, kinds, sql, limit)
-    }
-
-    /// The same in a session that is read-only if a client's would be.
-    pub(crate) fn ask_with_defaults(
+    pub fn ask(
         &self,
         instance: &Instance,
         kinds: &[&str],
         sql: &[String],
         limit: Deadline,
-    ) -> Result<Answer, String> {
-        self.ask_with(SETTINGS, instance, kinds, sql, limit)
+    ) -> Result<Answer, Complaint> {
+        self.ask_with(&format!("{SETTINGS} {WRITABLE}"), instance, kinds, sql, limit)
     }
 
-    fn ask_with(
+    /// In a session with these `options`.
+    pub fn ask_with(
         &self,
         options: &str,
         instance: &Instance,
         kinds: &[&str],
         sql: &[String],
         limit: Deadline,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, Complaint> {
         let (mut patience, mut refusal) = (limit.remaining(), None);
         for kind in kinds {
             let statements = sql.iter().filter(|statement| is_understood(kind, statement)).flat_map(|it| ["-c", it]);
-            let psql =
-                self.psql(instance, kind, options, limit).map_err(|why| format!("{THIS_NODE} cannot ask: {why}"))?;
+            let psql = self.psql(instance, kind, options, limit).map_err(cannot_ask)?;
             if refusal.is_none() {
                 patience = limit.remaining();
             }
             match psql.args(statements).output(limit) {
                 Ok(output) if output.status.code() == Some(2) => {
-                    let why = psql::cause(&output.stderr);
+                    let why = Complaint::of_libpq(psql::cause(&output.stderr));
                     // A missing password outranks an earlier refusal: with one, this kind of connection may work.
-                    if refusal.is_none() || SilenceKind::of(&why) == SilenceKind::NoPassword {
+                    if refusal.is_none() || why.kind == SilenceKind::NoPassword {
                         refusal = Some(why);
                     }
                 }
                 Ok(output) => return Ok(answer(&output.stdout)),
                 Err(ProgramError::Timeout(_)) => break,
-                Err(error) => return Err(format!("{THIS_NODE} cannot ask: {error}")),
+                Err(error) => return Err(cannot_ask(error.to_string())),
             }
         }
-        Err(refusal.unwrap_or_else(|| unanswered(patience)))
+        Err(refusal.unwrap_or_else(|| Complaint::unanswered(patience)))
     }
 
     fn psql(&self, instance: &Instance, kind: &str, options: &str, deadline: Deadline) -> Result<Program, String> {
@@ -218,13 +189,8 @@ impl Route {
     }
 }
 
-/// The complaint about a server that has had so much time.
-pub(crate) fn unanswered(patience: Duration) -> String {
-    if patience < FAIR {
-        format!("{HAD_ONLY} {} left for the question; it or its name resolver may be slow", span(patience))
-    } else {
-        format!("{NO_ANSWER_WITHIN} {}", span(patience))
-    }
+fn cannot_ask(why: String) -> Complaint {
+    Complaint::new(SilenceKind::NotAsked, format!("this node cannot ask: {why}"))
 }
 
 /// What a connection does not understand would fill the server's log with errors.
@@ -242,7 +208,6 @@ fn answer(printed: &str) -> Answer {
 }
 
 /// A connection string for the primary, redirected to `host`.
-#[must_use]
 pub fn conninfo_to(instance: &Instance, present: &Conninfo, host: &str, deadline: Deadline) -> Conninfo {
     let present = &with_local_port(present, &instance.parameters);
     // A standby that follows the promoted node by name has passwords and certificates for all nodes.
@@ -265,7 +230,7 @@ fn addresses_like(present: &Conninfo, host: &str, deadline: Deadline) -> Vec<Str
 }
 
 /// Resolves `host` in a child process, since an unresponsive name server would block this one.
-pub(crate) fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
+pub fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
     if host.starts_with('/') {
         return Vec::new();
     }
@@ -276,7 +241,7 @@ pub(crate) fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
 
 /// The first keyword that the installed libpq does not know. It sees no values, and stops at a last keyword that no
 /// version has, so it checks and connects nothing.
-pub(crate) fn unknown_keyword<'a>(instance: &Instance, conninfo: &'a Conninfo, deadline: Deadline) -> Option<&'a str> {
+pub fn unknown_keyword<'a>(instance: &Instance, conninfo: &'a Conninfo, deadline: Deadline) -> Option<&'a str> {
     let keywords = conninfo.keywords();
     let text: Vec<_> = keywords.iter().chain(&["pgbaton_end"]).map(|keyword| format!("{keyword}=''")).collect();
     let program = Program::new(instance.program("pg_isready")).owned_by(&instance.owner().ok()?);

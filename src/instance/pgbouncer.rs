@@ -13,8 +13,8 @@ use super::peer;
 use super::process::environment;
 use crate::instance::psql::{self, Format};
 use crate::parameters::Endpoint;
-use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::pgbouncer::{Access, Client, Database, Pause, Pooler, QUICK_RETRY, Repair, Target};
+use crate::policy::silence::SilenceKind;
 use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, Running};
 use crate::types::Moment;
 
@@ -25,7 +25,7 @@ const CONSOLE: &str = "pgbouncer";
 
 /// Why a command has not succeeded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ConsoleError {
+pub enum ConsoleError {
     #[error("no answer in time")]
     Timeout,
     #[error("somebody else has paused it")]
@@ -38,12 +38,12 @@ pub(crate) enum ConsoleError {
 const PAUSED: &str = "already suspended/paused";
 
 /// Returns once no transaction is open. The pause stays in effect after a timeout.
-pub(crate) fn pause(instance: &Instance, target: &Target, deadline: Deadline) -> Result<(), ConsoleError> {
+pub fn pause(instance: &Instance, target: &Target, deadline: Deadline) -> Result<(), ConsoleError> {
     order(instance, &target.endpoint, &commands("PAUSE", &target.databases), &[], deadline)
 }
 
 /// It is no error if the pause is over already. `usual` is that PgBouncer's `server_login_retry`.
-pub(crate) fn resume(
+pub fn resume(
     instance: &Instance,
     target: &Target,
     usual: Option<Duration>,
@@ -69,18 +69,18 @@ fn resume_commands(target: &Target, usual: Option<Duration>) -> Vec<String> {
 /// A session that logs in before a pause, so that no client waits for that. If it is dropped, or this process is
 /// killed, it ends without having sent anything.
 #[derive(Debug)]
-pub(crate) struct Console {
+pub struct Console {
     psql: Running,
     input: UnixStream,
 }
 
 /// A [`Console`] that has been given its `RESUME`.
 #[derive(Debug)]
-pub(crate) struct Resuming(Running);
+pub struct Resuming(Running);
 
 /// What has become of its `RESUME` so far.
 #[derive(Debug)]
-pub(crate) enum Reply {
+pub enum Reply {
     Resumed,
     Failed,
     Pending(Resuming),
@@ -88,18 +88,13 @@ pub(crate) enum Reply {
 
 impl Console {
     /// Does not wait for the login. [`Resuming::reply`] tells of its failure.
-    pub(crate) fn open(instance: &Instance, endpoint: &Endpoint) -> Option<Self> {
+    pub fn open(instance: &Instance, endpoint: &Endpoint) -> Option<Self> {
         let (psql, input) = psql_for(instance, &instance.owner().ok()?, endpoint).spawn_with_input().ok()?;
         Some(Console { psql, input })
     }
 
     /// As [`resume`], without waiting for the answer. It then sets `min_pool_size`, if one is given.
-    pub(crate) fn resume(
-        self,
-        target: &Target,
-        usual: Option<Duration>,
-        min_pool_size: Option<u32>,
-    ) -> Option<Resuming> {
+    pub fn resume(self, target: &Target, usual: Option<Duration>, min_pool_size: Option<u32>) -> Option<Resuming> {
         let Console { psql, mut input } = self;
         let mut commands = resume_commands(target, usual);
         commands.extend(min_pool_size.map(min_pool_size_command));
@@ -113,7 +108,7 @@ impl Console {
 
 impl Resuming {
     /// The session stays open if it has no answer at the deadline.
-    pub(crate) fn reply(self, deadline: Deadline) -> Reply {
+    pub fn reply(self, deadline: Deadline) -> Reply {
         match self.0.wait_or_keep(deadline) {
             Ok(Ok(output)) if has_resumed(&output) => Reply::Resumed,
             Ok(_) => Reply::Failed,
@@ -122,7 +117,7 @@ impl Resuming {
     }
 
     /// Ends the session at the deadline.
-    pub(crate) fn has_succeeded(self, deadline: Deadline) -> bool {
+    pub fn has_succeeded(self, deadline: Deadline) -> bool {
         self.0.wait(deadline).is_ok_and(|output| has_resumed(&output))
     }
 }
@@ -134,24 +129,24 @@ fn has_resumed(output: &Output) -> bool {
 }
 
 /// The name that the one worker on a node holds while it watches this pause. It is free again when that process ends.
-pub(crate) fn watcher_name(pause: &Pause) -> std::io::Result<SocketAddr> {
+pub fn watcher_name(pause: &Pause) -> std::io::Result<SocketAddr> {
     SocketAddr::from_abstract_name(format!("pgbaton-{}", pause.id))
 }
 
 /// Whether a worker on this node watches the pause.
-pub(crate) fn is_watched(pause: &Pause) -> bool {
+pub fn is_watched(pause: &Pause) -> bool {
     watcher_name(pause).and_then(|name| UnixDatagram::unbound()?.connect_addr(&name)).is_ok()
 }
 
 /// Its `server_login_retry`, if it answers.
-pub(crate) fn login_retry(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Option<Duration> {
+pub fn login_retry(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Option<Duration> {
     let config = psql(instance, endpoint, ["SHOW CONFIG"].into_iter(), deadline).ok()?.stdout;
     let row = rows(&config).into_iter().find(|row| row.get("key") == "server_login_retry")?;
     Duration::try_from_secs_f64(row.get("value").parse().ok()?).ok()
 }
 
 /// Lasts until PgBouncer reads its configuration again.
-pub(crate) fn set_min_pool_size(
+pub fn set_min_pool_size(
     instance: &Instance,
     endpoint: &Endpoint,
     size: u32,
@@ -164,7 +159,7 @@ fn min_pool_size_command(size: u32) -> String {
     format!("SET min_pool_size = '{size}'")
 }
 
-pub(crate) fn repair(
+pub fn repair(
     instance: &Instance,
     endpoint: &Endpoint,
     database: &Database,
@@ -224,7 +219,7 @@ fn logins_in(sockets: &str) -> BTreeSet<(String, String)> {
 }
 
 /// Lasts until PgBouncer reads its configuration again.
-pub(crate) fn set_login_retry(
+pub fn set_login_retry(
     instance: &Instance,
     endpoint: &Endpoint,
     time: Duration,
@@ -281,10 +276,9 @@ fn psql<'a>(
     match psql.output(deadline) {
         Ok(output) if output.status.success() => Ok(output),
         Ok(output) if output.status.code() == Some(1) && output.stderr.contains("ERROR:") => Ok(output),
-        Ok(output) if SilenceKind::of(&output.stderr) == SilenceKind::NoPassword => Err(ConsoleError::Other(format!(
-            "no password for {user}; put it into {}, with mode 0600",
-            owner.home().join(".pgpass").display()
-        ))),
+        Ok(output) if SilenceKind::of_libpq(&output.stderr) == SilenceKind::NoPassword => Err(ConsoleError::Other(
+            format!("no password for {user}; put it into {}, with mode 0600", owner.home().join(".pgpass").display()),
+        )),
         Ok(output) => Err(ConsoleError::Other(psql::cause(&output.stderr))),
         Err(ProgramError::Timeout(_)) => Err(ConsoleError::Timeout),
         Err(error) => Err(ConsoleError::Other(error.to_string())),
@@ -292,12 +286,7 @@ fn psql<'a>(
 }
 
 /// Reads a PgBouncer's state. `moving` has the primary's virtual addresses.
-pub(crate) fn look(
-    instance: &Instance,
-    endpoint: &Endpoint,
-    moving: &[IpAddr],
-    deadline: Deadline,
-) -> Result<Pooler, String> {
+pub fn look(instance: &Instance, endpoint: &Endpoint, moving: &[IpAddr], deadline: Deadline) -> Result<Pooler, String> {
     let failed = |why: &dyn std::fmt::Display| format!("PgBouncer {endpoint} cannot be asked: {why}");
     let Output { stdout, stderr, .. } = show(instance, endpoint, deadline).map_err(|why| failed(&why))?;
     let [config, databases, pools, servers, clients] = tables(&stdout);

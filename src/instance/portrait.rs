@@ -39,13 +39,11 @@ const STATEMENTS: [&str; 12] = [
 ];
 
 /// The statements for [`read`]. They need no privilege.
-#[must_use]
 pub fn statements() -> Vec<String> {
     STATEMENTS.iter().map(|&statement| statement.to_owned()).collect()
 }
 
 /// Reads their answer; `None` if it lacks the essentials.
-#[must_use]
 pub fn read(answer: &Answer) -> Option<Server> {
     let all = |column| answer.all(column).into_iter().map(str::to_owned);
     Some(Server {
@@ -66,20 +64,20 @@ pub fn read(answer: &Answer) -> Option<Server> {
 }
 
 /// The lag of a primary's standbys, from the same answer. It takes `pg_monitor`.
-pub(crate) fn replay_lags(answer: &Answer) -> ReplayLags {
+pub fn replay_lags(answer: &Answer) -> ReplayLags {
     let lag = |(name, ms): (&str, &str)| Some((name.to_owned(), Duration::from_millis(ms.parse().ok()?)));
     ReplayLags(answer.all("lagging").into_iter().zip(answer.all("lag_ms")).filter_map(lag).collect())
 }
 
 /// Gives how far a standby has `replayed`.
-pub(crate) const REPLAYED: &str = "select pg_last_wal_replay_lsn() as replayed";
+pub const REPLAYED: &str = "select pg_last_wal_replay_lsn() as replayed";
 
 /// Counts a standby's clients that are in a query or transaction, as `busy`. Without `pg_monitor` only their snapshots show.
-pub(crate) const BUSY_CLIENTS: &str = "select count(*) as busy from pg_stat_activity where pid <> pg_backend_pid() \
+pub const BUSY_CLIENTS: &str = "select count(*) as busy from pg_stat_activity where pid <> pg_backend_pid() \
     and datname is not null and (xact_start is not null or backend_xmin is not null)";
 
 /// Gives a standby's `last_commit`. That is empty if it has replayed none since the `restartpoint` at which it started.
-pub(crate) const LAST_COMMIT: &str = "select to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', \
+pub const LAST_COMMIT: &str = "select to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', \
     'YYYY-MM-DD HH24:MI:SS.US') as last_commit, \
     to_char((pg_control_checkpoint()).checkpoint_time at time zone 'UTC', 'YYYY-MM-DD HH24:MI:SS') as restartpoint";
 
@@ -95,7 +93,6 @@ pub struct Work {
 }
 
 /// The statements for [`work`]. They need `pg_monitor`.
-#[must_use]
 pub fn work_statements() -> Vec<String> {
     let sql = "select (select count(*) from pg_stat_replication where state = 'backup') as backups, \
          (select count(*) from pg_stat_activity where backend_type = 'client backend' \
@@ -105,14 +102,13 @@ pub fn work_statements() -> Vec<String> {
 }
 
 /// Names each `logical_slot`.
-pub(crate) const LOGICAL_SLOTS: &str = "select slot_name as logical_slot from pg_replication_slots where slot_type = 'logical' and not temporary order by 1";
+pub const LOGICAL_SLOTS: &str = "select slot_name as logical_slot from pg_replication_slots where slot_type = 'logical' and not temporary order by 1";
 
 /// Names each `receivers_slot`, a physical one of another program, whose receiver may be away just now.
-pub(crate) const RECEIVERS_SLOTS: &str = "select slot_name as receivers_slot from pg_replication_slots \
+pub const RECEIVERS_SLOTS: &str = "select slot_name as receivers_slot from pg_replication_slots \
      where slot_type = 'physical' and not temporary and slot_name !~ '^(pgbaton|joining|copying)_' order by 1";
 
 /// Reads their answer.
-#[must_use]
 pub fn work(answer: &Answer) -> Option<Work> {
     let count = |column| answer.get(column);
     Some(Work {

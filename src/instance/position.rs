@@ -32,9 +32,6 @@ const QUERY: &str = "select (select wait_event from pg_stat_activity where backe
      (select setting from pg_settings where name = 'wal_segment_size') as segment_size";
 
 /// Asks the running server for its position.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn vote(instance: &Instance, session: &Session, deadline: Deadline) -> Result<Vote, SqlError> {
     let facts = facts(session, deadline)?;
     let vote =
@@ -43,9 +40,6 @@ pub fn vote(instance: &Instance, session: &Session, deadline: Deadline) -> Resul
 }
 
 /// Like [`vote`], but falls back to a replication connection when there is no session.
-///
-/// # Errors
-/// When there is a session and it does not answer.
 pub fn vote_with_fallback(
     instance: &Instance,
     session: Option<&Session>,
@@ -55,7 +49,6 @@ pub fn vote_with_fallback(
 }
 
 /// Where the running standby's WAL ends, even if it cannot replay that far: a primary may fill the gap.
-#[must_use]
 pub fn end_of_wal(instance: &Instance, session: &Session, deadline: Deadline) -> Option<Position> {
     let facts = facts(session, deadline).ok()?;
     vote_by(instance, &facts, deadline).reach().map(|reach| reach.position)
@@ -89,9 +82,6 @@ fn facts(session: &Session, deadline: Deadline) -> Result<Facts, SqlError> {
 }
 
 /// Whether the server has replayed all WAL that it has, or finds in its archive.
-///
-/// # Errors
-/// When it does not answer.
 pub fn waits_for_wal(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     let event = session.value("select wait_event from pg_stat_activity where backend_type = 'startup'", deadline)?;
     Ok(is_wait_for_wal(event.as_deref()))
@@ -122,7 +112,6 @@ const ANSWER: Duration = Duration::from_secs(5);
 ///
 /// `max_connections` does not count replication connections (tested with 15). `IDENTIFY_SYSTEM` returns the timeline
 /// and the larger of the received and replayed positions. Anything beyond that is read from the files.
-#[must_use]
 pub fn vote_by_replication(instance: &Instance, deadline: Deadline) -> Vote {
     let asked = match processes::login_waits_for_lock(instance) {
         true => Err(LOCKED.to_owned()),
@@ -184,7 +173,6 @@ fn parse_identification(text: &str) -> Option<(&str, Position)> {
 
 /// The vote of an instance that is down, recovering, or not answering. Other nodes cannot fetch WAL that it has not
 /// replayed, and a promotion has to wait for that replay.
-#[must_use]
 pub fn vote_by_files(instance: &Instance, deadline: Deadline) -> Vote {
     match read_vote(instance, deadline) {
         Ok(vote) => vote,
@@ -196,7 +184,7 @@ fn read_vote(instance: &Instance, deadline: Deadline) -> Result<Vote, String> {
     let control = control::read(instance, deadline).map_err(|e| e.to_string())?;
     let end = end_by_files(instance, &control, deadline)?;
     // A rewound instance has the minimum recovery point of its source.
-    let is_rewound = supervisor::rejoining(instance).is_ok_and(|rejoining| rejoining.is_done());
+    let is_rewound = supervisor::has_just_rejoined(instance);
     let position = match usable(end, control.redo, control.min_recovery, is_rewound) {
         Usable::Until(position) => position,
         Usable::Void => return Ok(Vote::Void),
@@ -210,20 +198,6 @@ fn read_vote(instance: &Instance, deadline: Deadline) -> Result<Vote, String> {
     let to_replay = to_replay(position.end, segment, control.redo, control.segment_size);
     let vote = Vote::At(Reach { to_replay, serves: false, ..position.into() });
     Ok(gap::unless_broken(instance, vote, None, Kind::of(&control), deadline))
-}
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub mod by_server {
-    pub use super::*;
-}
-#[doc(hidden)]
-pub mod by_replication {
-    pub use crate::instance::position::vote_by_replication as vote;
-}
-#[doc(hidden)]
-pub mod by_files {
-    pub use crate::instance::position::vote_by_files as vote;
 }
 
 #[cfg(test)]

@@ -13,18 +13,18 @@ use crate::types::Conninfo;
 const DEFAULT_PORT: u16 = 5432;
 
 /// The directory for the [`TLS_FILES`] of the instance with this port.
-pub(crate) fn tls_directory(home: &Path, port: u16) -> PathBuf {
+pub fn tls_directory(home: &Path, port: u16) -> PathBuf {
     home.join(if port == DEFAULT_PORT { "pgbaton-tls".to_owned() } else { format!("pgbaton-tls-{port}") })
 }
 
 /// The same, if it has them.
-pub(crate) fn filled_tls_directory(home: &Path, port: u16) -> Option<String> {
+pub fn filled_tls_directory(home: &Path, port: u16) -> Option<String> {
     let directory = tls_directory(home, port);
     TLS_FILES.iter().all(|name| directory.join(name).exists()).then(|| directory.display().to_string())
 }
 
 /// Where a node has the certificate and the key that it has made for itself.
-pub(crate) fn self_signed_files(home: &Path, port: u16) -> [PathBuf; 2] {
+pub fn self_signed_files(home: &Path, port: u16) -> [PathBuf; 2] {
     SELF_SIGNED.map(|name| tls_directory(home, port).join(name))
 }
 

@@ -10,7 +10,7 @@ const RECORD: &str = "\x1e";
 
 /// How `psql` prints its results.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Format {
+pub enum Format {
     /// A line for each row, with `|` between the values. `COPY` prints its data unchanged.
     Values,
     /// The results of any number of statements, for [`pairs`].
@@ -20,7 +20,7 @@ pub(crate) enum Format {
 }
 
 /// No `.psqlrc` may change the output, and nobody could type a password.
-pub(crate) fn options(format: Format) -> Vec<&'static str> {
+pub fn options(format: Format) -> Vec<&'static str> {
     match format {
         Format::Values => vec!["-XAqwt"],
         Format::Pairs => vec!["-XAqwtx0", "-F", FIELD],
@@ -29,7 +29,7 @@ pub(crate) fn options(format: Format) -> Vec<&'static str> {
 }
 
 /// The instance's `psql`, run by its system user. The caller adds the connection and the statements.
-pub(crate) fn program(instance: &Instance, owner: &Owner, format: Format) -> Program {
+pub fn program(instance: &Instance, owner: &Owner, format: Format) -> Program {
     Program::new(instance.program("psql")).owned_by(owner).args(options(format))
 }
 

@@ -26,13 +26,13 @@ const LIFETIME: Duration = Duration::from_secs(10);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 
 /// Starts the process, for the promotion that has created this timeline.
-pub(crate) fn begin(instance: &Instance, resource: &str, new: Timeline) -> Result<(), LaunchError> {
+pub fn begin(instance: &Instance, resource: &str, new: Timeline) -> Result<(), LaunchError> {
     let role = ("OCF_RESKEY_pguser", instance.parameters.pguser.as_str());
     launch::spawn_itself(instance, resource, &["reconnect", &new.to_string()], &[role])
 }
 
 /// The work of that process. Its session fails if the server is stopped or promoted meanwhile.
-pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
+pub fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
     let (began, deadline) = (Instant::now(), Deadline::after(LIFETIME));
     let session = connect::connect(instance, deadline)?;
     let addresses = upstream_addresses(&session, deadline)?;
@@ -78,7 +78,7 @@ pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
 
 /// Ends a WAL receiver that has been logging in for [`STANDSTILL`], and returns whether there was one. It knows no
 /// `connect_timeout` (`libpqrcv_connect`), so it may wait for hours for a node that has lost the address.
-pub(crate) fn end_hanging_login(instance: &Instance, session: &Session, deadline: Deadline) -> bool {
+pub fn end_hanging_login(instance: &Instance, session: &Session, deadline: Deadline) -> bool {
     const SQL: &str = "select not exists (select from pg_stat_wal_receiver where status is distinct from 'connecting')";
     let mut old = receivers(instance);
     old.retain(|pid| progress::age_of(*pid) >= Some(STANDSTILL));

@@ -22,7 +22,7 @@ use crate::sys::Deadline;
 const HEADER: usize = 20;
 
 /// Sends each client one packet in the name of `server`. Returns the last error, if a machine was left out.
-pub(crate) fn send(server: SocketAddr, clients: &Clients, deadline: Deadline) -> io::Result<()> {
+pub fn send(server: SocketAddr, clients: &Clients, deadline: Deadline) -> io::Result<()> {
     let mut result = Ok(());
     for (host, ports) in clients.iter().take_while(|_| !deadline.has_passed()) {
         if let Err(error) = send_to_machine(server, *host, ports) {

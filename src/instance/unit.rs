@@ -15,34 +15,34 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const SUSES_FILE: &str = "/etc/sysconfig/postgresql";
 
 /// Empty if systemd does not tell.
-pub(crate) fn property(unit: &str, name: &str) -> String {
+pub fn property(unit: &str, name: &str) -> String {
     let show = Program::new("systemctl").args(["show", "--value", "-p", name, "--", unit]);
     show.run(Deadline::after(PATIENCE)).unwrap_or_default().trim().to_owned()
 }
 
 /// The services with such a name that run or are enabled, among others: systemd has those loaded.
-pub(crate) fn loaded(pattern: &str) -> Result<Vec<String>, String> {
+pub fn loaded(pattern: &str) -> Result<Vec<String>, String> {
     let list = Program::new("systemctl").args(["list-units", "--all", "--plain", "--no-legend", "--type=service"]);
     let listed = list.arg(pattern).run(Deadline::after(PATIENCE)).map_err(|error| error.to_string())?;
     Ok(listed.lines().filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect())
 }
 
-pub(crate) fn is_active(unit: &str) -> bool {
+pub fn is_active(unit: &str) -> bool {
     property(unit, "ActiveState") == "active"
 }
 
 /// `UnitFileState` would not tell for an init script, such as Debian's for `repmgrd`.
-pub(crate) fn starts_at_boot(unit: &str) -> bool {
+pub fn starts_at_boot(unit: &str) -> bool {
     !property(unit, "WantedBy").is_empty()
 }
 
 /// The unit's file with its drop-ins.
-pub(crate) fn text(unit: &str) -> String {
+pub fn text(unit: &str) -> String {
     Program::new("systemctl").args(["cat", "--", unit]).run(Deadline::after(PATIENCE)).unwrap_or_default()
 }
 
 /// The absolute paths among the arguments of the unit's command, and in the variables that those name.
-pub(crate) fn paths_given(unit: &str) -> Vec<PathBuf> {
+pub fn paths_given(unit: &str) -> Vec<PathBuf> {
     let (command, variables) = (property(unit, "ExecStart"), variables(unit));
     let arguments = command.split_once("argv[]=").and_then(|(_, rest)| rest.split(" ; ").next()).unwrap_or_default();
     let mut paths = Vec::new();
@@ -57,14 +57,14 @@ pub(crate) fn paths_given(unit: &str) -> Vec<PathBuf> {
 
 /// A program beside Pacemaker that adds and removes addresses.
 #[derive(Clone, Debug)]
-pub(crate) struct AddressManager {
-    pub(crate) unit: String,
+pub struct AddressManager {
+    pub unit: String,
     /// All addresses that its configuration names.
-    pub(crate) addresses: Vec<IpAddr>,
+    pub addresses: Vec<IpAddr>,
 }
 
 /// Those that run, or would after a boot.
-pub(crate) fn address_managers() -> Vec<AddressManager> {
+pub fn address_managers() -> Vec<AddressManager> {
     let units = ["vip-manager*", "keepalived*"].into_iter().flat_map(|pattern| loaded(pattern).unwrap_or_default());
     let manager = |unit: String| {
         let mut files = paths_given(&unit);
@@ -93,7 +93,7 @@ pub(super) fn data_directory(unit: &str) -> Option<PathBuf> {
 }
 
 /// The variables that the unit sets, itself or by files. The last of a name counts.
-pub(crate) fn variables(unit: &str) -> Vec<(String, String)> {
+pub fn variables(unit: &str) -> Vec<(String, String)> {
     let is_masked = property(unit, "LoadState") == "masked";
     let Environment { mut assignments, mut files } =
         if is_masked { Environment::written_in(&drop_ins(unit)) } else { Environment::of(unit) };

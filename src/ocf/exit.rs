@@ -4,7 +4,7 @@ use std::io::Write;
 
 use nix::errno::Errno;
 
-use crate::types::Failure;
+use crate::types::{Failure, NO_SPACE};
 
 /// Writes the reason in the form that Pacemaker reads: the last `ocf-exit-reason:` line on stderr.
 pub fn report(failure: &Failure) {
@@ -13,7 +13,7 @@ pub fn report(failure: &Failure) {
 }
 
 /// The text that Pacemaker gets, and that other nodes read in the CIB.
-pub(crate) fn exit_reason(failure: &Failure) -> String {
+pub fn exit_reason(failure: &Failure) -> String {
     let reason: String = failure.to_string().chars().map(|c| if c.is_control() { ' ' } else { c }).take(KEPT).collect();
     fitted(&reason)
 }
@@ -26,11 +26,6 @@ const KEPT: usize = 1000 - SHOWN;
 
 /// Points to the full text of a long reason, whose cure an administrator must not miss. The first that fits is used.
 const POINTERS: [&str; 2] = [" [full text: journalctl _UID=0 | grep pgbaton]", " [more in the log]"];
-
-/// What `status` of 0.4.0 and earlier looks for in a reason: signs of a full volume, and of whether a new copy would
-/// help. Later releases look only for the first, which is the operating system's.
-const LOOKED_FOR: [&str; 6] =
-    ["No space left", "bytes free", "another cluster", "this instance cannot follow", "it is half ", "reinit"];
 
 /// Ends a cause that has to be cut after all.
 const ELLIPSIS: &str = " ...";
@@ -75,15 +70,13 @@ fn is_in_parentheses(beginning: &str) -> bool {
     beginning.matches('(').count() > beginning.matches(')').count()
 }
 
-/// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to name what `status` looks
-/// for.
+/// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to tell `status` of a full
+/// volume.
 fn with_pointer(text: &str, reason: &str) -> Option<String> {
-    let lost: Vec<_> =
-        LOOKED_FOR.into_iter().filter(|words| reason.contains(words) && !text.trim_end().contains(words)).collect();
-    let endings = if lost.is_empty() {
-        POINTERS.into_iter().chain([""]).map(str::to_owned).collect()
+    let endings = if reason.contains(NO_SPACE) && !text.contains(NO_SPACE) {
+        vec![format!(" [in the log: {NO_SPACE}]")]
     } else {
-        vec![format!(" [in the log: {}]", lost.join(", "))]
+        POINTERS.into_iter().chain([""]).map(str::to_owned).collect()
     };
     endings.into_iter().map(|ending| format!("{text}{ending}")).find(|line| line.len() <= SHOWN)
 }
@@ -148,16 +141,9 @@ mod tests {
         #![proptest_config(crate::types::seeded())]
 
         #[test]
-        fn what_status_looks_for_is_shown(
-            parts in proptest::collection::vec(("[xä /;\"]{0,90}", proptest::sample::select(&LOOKED_FOR[..])), 0..8),
-        ) {
-            let reason: String = parts.iter().map(|(text, words)| format!("{text}{words}")).collect();
-            let reason = reason + &" and more".repeat(15);
-            let line = shown(&reason);
-            assert!(!line.is_empty());
-            for words in LOOKED_FOR {
-                assert_eq!(line.contains(words), reason.contains(words), "{words}: {line}");
-            }
+        fn a_full_volume_is_shown(before in "[xä /;\"]{0,400}", after in "[xä /;\"]{0,400}") {
+            let line = shown(&format!("{before}{NO_SPACE}{after}{}", " and more".repeat(15)));
+            assert!(line.contains(NO_SPACE), "{line}");
         }
     }
 

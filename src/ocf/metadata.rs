@@ -27,7 +27,6 @@ pub const CLONE_ATTRIBUTES: [(&str, &str); 3] = [
 ];
 
 /// What the action `meta-data` prints. It needs no privileges and no other program.
-#[must_use]
 pub fn meta_data() -> String {
     let version = env!("CARGO_PKG_VERSION");
     let attributes = CLONE_ATTRIBUTES.map(|(attribute, _)| attribute).join(" ");

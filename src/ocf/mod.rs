@@ -6,14 +6,7 @@ mod metadata;
 mod request;
 
 pub use action::{ADVISED, Action, Advised};
-pub(crate) use exit::exit_reason;
+pub use exit::exit_reason;
 pub use exit::report;
-pub use metadata::{CLONE_ATTRIBUTES, DESCRIPTION, SUMMARY, meta_data};
-pub use request::{Environment, Meta, Moment, Notification, Operation, Request};
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::{
-    parameters::Parameters,
-    types::{Degraded, ExitCode, Failure, Follow, UseSlots},
-};
+pub use metadata::{CLONE_ATTRIBUTES, DESCRIPTION, meta_data};
+pub use request::{Environment, Meta, Moment, Operation, Request};

@@ -40,7 +40,6 @@ impl Meta {
     const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 
     /// Reads the environment.
-    #[must_use]
     pub fn read(environment: &Environment) -> Self {
         let number = |name| environment.meta(name).and_then(|value| value.parse::<u64>().ok());
         let flag = |name| environment.meta(name).map(is_true);
@@ -84,15 +83,13 @@ pub struct Request {
 impl Request {
     /// Whether Pacemaker runs the resource as a promotable clone. Outside of a cluster, under ocf-tester
     /// for instance, there is no cluster to query and no score to write.
-    #[must_use]
     pub fn in_cluster(&self) -> bool {
         self.meta.promotable
     }
 
     /// Reads the environment.
     ///
-    /// # Errors
-    /// When the resource's name is invalid: it becomes part of attribute and file names.
+    /// Fails when the resource's name is invalid: it becomes part of attribute and file names.
     pub fn read(environment: &Environment) -> Result<Self, ParseNodeNameError> {
         let instance = environment.get("OCF_RESOURCE_INSTANCE").unwrap_or("default");
         let resource = instance.split_once(':').map_or(instance, |(name, _)| name);
@@ -120,20 +117,17 @@ pub struct Environment(HashMap<String, String>);
 
 impl Environment {
     /// The process's environment. Bytes that are not valid UTF-8 are replaced.
-    #[must_use]
     pub fn of_this_process() -> Self {
         let lossy = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
         Environment(std::env::vars_os().map(|(name, value)| (lossy(name), lossy(value))).collect())
     }
 
     /// A variable that is set and not blank: Pacemaker passes an empty list as one blank.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
     /// A meta attribute, `OCF_RESKEY_CRM_meta_<name>`.
-    #[must_use]
     pub fn meta(&self, name: &str) -> Option<&str> {
         self.get(&format!("OCF_RESKEY_CRM_meta_{name}"))
     }
@@ -210,7 +204,6 @@ impl Notification {
 
     /// The nodes whose instance runs when the planned promotion comes: those that run now or are
     /// started in this transition, except those that it stops and does not restart.
-    #[must_use]
     pub fn present_at_promotion(&self) -> Vec<NodeName> {
         let running = [&self.active, &self.promoted, &self.unpromoted].into_iter().flatten();
         let staying = running.filter(|node| !self.stop.contains(node));
@@ -218,7 +211,7 @@ impl Notification {
     }
 
     /// Whether a primary is demoted and keeps running. The recovery of a failed one demotes it too, but then stops it.
-    pub(crate) fn is_switchover(&self) -> bool {
+    pub fn is_switchover(&self) -> bool {
         self.demote.iter().any(|node| !self.stop.contains(node))
     }
 }

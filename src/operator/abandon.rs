@@ -36,9 +36,6 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 /// Abandons the rejoin of a half rewound or cloned instance and describes the resulting state. Nothing is destroyed.
-///
-/// # Errors
-/// When the rejoin is still running, or a file cannot be renamed.
 fn abandon(data: &Path) -> Result<String, Failure> {
     let unknown = || {
         let data = data.display();

@@ -122,7 +122,7 @@ impl Handover<'_> {
     ) -> Result<(Resources, Option<Duration>), Error> {
         let Handover { to, reason, fate, pausing, wait } = self;
         let to = to.map(NodeName::as_str);
-        let (new, held) = switchover::carry_out_pausing(&before.named.context, to, reason, wait, pausing)?;
+        let (new, held) = switchover::carry_out(&before.named.context, to, reason, wait, pausing)?;
         let mut last = Err(refused("the command was interrupted"));
         course::follow(wait, || {
             last = check();

@@ -13,7 +13,7 @@ use super::patience::look;
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::parameter::{self, Change};
-use crate::cluster::{reports, scheduler};
+use crate::cluster::reports;
 use crate::policy::change::cure::{self, Cure};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::findings::gate::Operation;
@@ -22,7 +22,7 @@ use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Planned, Presence};
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role, span};
+use crate::types::{About, NodeName, Order, Reply, Role, Task, span};
 
 /// How long Pacemaker gets to finish what it is doing to the resource.
 const SETTLING: Duration = Duration::from_secs(30);
@@ -30,8 +30,6 @@ const SETTLING: Duration = Duration::from_secs(30);
 const FINISHING: Duration = Duration::from_secs(300);
 /// How long Pacemaker gets for one step towards forgetting a probe.
 const FORGETTING: Duration = Duration::from_secs(15);
-/// How long a reply may lag behind the result of the action that has published it.
-const ON_ITS_WAY: Duration = Duration::from_secs(3);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// A node that gets no `reload-agent` answers with its next monitor.
@@ -262,19 +260,19 @@ pub(super) fn print_difference(context: &Context, old: &[String], new: &[String]
 }
 
 /// Checks that [`order`] would be accepted, and changes nothing.
-pub(super) fn check_order(context: &Context, node: &NodeName, task: NodeTask) -> Result<(), Error> {
-    let order = NodeOrder { time: now().as_secs(), node: node.clone(), task };
-    check(context, &Change::ordering(&context.definition.resource, &order), Some(node))
+pub(super) fn check_order(context: &Context, node: &NodeName, task: Task) -> Result<(), Error> {
+    let order = Order { time: now().as_secs(), node: node.clone(), task };
+    check(context, &Change::of_order(&context.definition.resource, &order), Some(node))
 }
 
 /// The resource once this order is safe to write.
-pub(super) fn prepare_order(context: &Context, node: &NodeName, task: &NodeTask) -> Result<Context, Error> {
+pub(super) fn prepare_order(context: &Context, node: &NodeName, task: &Task) -> Result<Context, Error> {
     let fresh = settled(context)?;
-    let order = NodeOrder { time: now().as_secs(), node: node.clone(), task: task.clone() };
-    let change = Change::ordering(&fresh.definition.resource, &order);
+    let order = Order { time: now().as_secs(), node: node.clone(), task: task.clone() };
+    let change = Change::of_order(&fresh.definition.resource, &order);
     check(&fresh, &change, Some(node))?;
     let fresh = make_reloadable(fresh, &change)?;
-    if *task == NodeTask::RestartInPlace {
+    if *task == Task::RestartInPlace {
         require_reload(&fresh, &change, node)?;
     }
     Ok(fresh)
@@ -296,7 +294,7 @@ fn require_reload(context: &Context, change: &Change, node: &NodeName) -> Result
 
 /// Has the running instance of a node carry out a task, and waits so long for its reply. If this command is killed, the
 /// order stays in the definition, where it has no effect after a minute.
-pub(super) fn order(context: &Context, node: &NodeName, task: NodeTask, wait: Duration) -> Result<(), Error> {
+pub(super) fn order(context: &Context, node: &NodeName, task: Task, wait: Duration) -> Result<(), Error> {
     let mut reply = give(context, node, &task, 0, wait)?;
     if let Reply::Untimely(clock) = reply {
         reply = give(context, node, &task, clock.wrapping_sub(now().as_secs()), wait)?;
@@ -316,36 +314,21 @@ pub(super) fn accept(node: &NodeName, reply: Reply) -> Result<(), Error> {
 }
 
 /// `ahead` is the wrapping difference between that node's clock and this one's.
-fn give(context: &Context, node: &NodeName, task: &NodeTask, ahead: u64, wait: Duration) -> Result<Reply, Error> {
+fn give(context: &Context, node: &NodeName, task: &Task, ahead: u64, wait: Duration) -> Result<Reply, Error> {
     let (context, resource) = (&prepare_order(context, node, task)?, &context.definition.resource);
-    let mut order = NodeOrder { time: now().as_secs().wrapping_add(ahead), node: node.clone(), task: task.clone() };
+    let mut order = Order { time: now().as_secs().wrapping_add(ahead), node: node.clone(), task: task.clone() };
     // A second order within one second would pass for the first.
     order.time += u64::from(last_reply(context, node)?.is_some_and(|(id, _)| id == order.id()));
-    let change = Change::ordering(resource, &order);
-    // Every release knows the other tasks.
-    let digests = if order.as_released().is_none() { digests_with(context, &change, node)? } else { Vec::new() };
+    let change = Change::of_order(resource, &order);
     change.write(context.options.deadline(10))?;
-    let reply = await_reply(context, &order, &digests, wait);
+    let reply = await_reply(context, &order, wait);
     let _ = withdraw(context, &order);
     reply
 }
 
-/// The digests that a node's monitors will have on record once they have run with this change.
-fn digests_with(context: &Context, change: &Change, node: &NodeName) -> Result<Vec<String>, Error> {
-    let (cib, resource) = (&context.snapshot.cib, &context.definition.resource);
-    let outcome = look(context.options.deadline(5), |limit| scheduler::outcome(&change.tried_on(cib), limit))?;
-    let earlier = parameter::monitored_digests(cib, resource, node);
-    let mut digests = parameter::monitored_digests(&outcome, resource, node);
-    digests.retain(|digest| !earlier.contains(digest));
-    Ok(digests)
-}
-
-/// An agent that knows the task has replied when a monitor with one of these `digests` has returned.
-fn await_reply(context: &Context, order: &NodeOrder, digests: &[String], wait: Duration) -> Result<Reply, Error> {
+fn await_reply(context: &Context, order: &Order, wait: Duration) -> Result<Reply, Error> {
     let node = &order.node;
-    let replied = || Ok::<_, Error>(last_reply(context, node)?.filter(|(id, _)| *id == order.id()));
-    let mut reply = None;
-    let (mut is_passed_over, mut has_left) = (false, false);
+    let (mut reply, mut has_left) = (None, false);
     wait_for(wait, || {
         let about = abouts(context)?.remove(node);
         // A node's attributes go with it, and no later start obeys the order.
@@ -354,32 +337,18 @@ fn await_reply(context: &Context, order: &NodeOrder, digests: &[String], wait: D
             has_left = status.member(node.as_str()).is_none_or(|member| member.presence != Presence::Online);
         }
         reply = about.and_then(|about| about.reply).filter(|(id, _)| *id == order.id());
-        if reply.is_none() && !digests.is_empty() {
-            let recorded =
-                parameter::monitored_digests(&context.again()?.snapshot.cib, &context.definition.resource, node);
-            is_passed_over = recorded.iter().any(|digest| digests.contains(digest));
-        }
-        Ok(reply.is_some() || is_passed_over || has_left)
+        Ok(reply.is_some() || has_left)
     });
-    if is_passed_over {
-        wait_for(ON_ITS_WAY, || {
-            reply = replied()?;
-            Ok(reply.is_some())
-        });
-    }
     match reply {
         Some((_, reply)) => Ok(reply),
         None if has_left => Err(Exit::Attention.because(format!("{node} has left the cluster without a reply"))),
-        None if is_passed_over => Err(Exit::Refused.because(format!(
-            "the agent on {node} has not taken the request, which an older pgbaton does not know; upgrade it there"
-        ))),
         None => Err(Exit::UnderWay
             .because(format!("{node} has not replied within {}, and may still be at work; see its log", span(wait)))),
     }
 }
 
 /// The withdrawal is a change too. An order that stays does less harm than a change at the wrong moment.
-fn withdraw(context: &Context, order: &NodeOrder) -> Result<(), Error> {
+fn withdraw(context: &Context, order: &Order) -> Result<(), Error> {
     let fresh = settled(context)?;
     let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
     let is_probed = probes::nodes(cib, resource).contains(&order.node);
@@ -421,7 +390,7 @@ pub(super) fn release_if_needed(
         Commits::FewerCopies { .. } | Commits::Asynchronous | Commits::GoOn => return Ok(()),
     }
     context.out.step(&format!("asking {primary} to let commits go on without {node} meanwhile"));
-    order(context, primary, NodeTask::Release(node.clone()), wait)?;
+    order(context, primary, Task::Release(node.clone()), wait)?;
     course::wait_for(RELEASED, || Ok(!context.again()?.glance()?.holds_commits(node)));
     settled(context).map(drop)
 }

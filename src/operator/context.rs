@@ -39,9 +39,6 @@ pub struct Context {
 
 impl Context {
     /// For a command that only looks.
-    ///
-    /// # Errors
-    /// When there is no CIB, or not exactly one resource.
     pub fn to_look(options: &Options, deadline: Deadline) -> Result<Self, Error> {
         let snapshot = look(deadline, |limit| Snapshot::take(options.cib.as_deref(), limit))?;
         let named = options.named_resource();
@@ -55,9 +52,6 @@ impl Context {
     }
 
     /// For a command that changes the cluster.
-    ///
-    /// # Errors
-    /// Also without root, a running cluster, or quorum.
     pub fn to_change(options: &Options) -> Result<Self, Error> {
         if options.cib.is_some() {
             return Err(Exit::Usage.because("a saved CIB is only read; leave out --cib to change the cluster"));
@@ -73,33 +67,21 @@ impl Context {
     }
 
     /// The same resource as it is now.
-    ///
-    /// # Errors
-    /// When the cluster does not answer any more.
     pub fn again(&self) -> Result<Self, Error> {
         Self::to_look(&self.options, self.options.deadline(5))?.running()
     }
 
     /// Itself, unless the cluster is down.
-    ///
-    /// # Errors
-    /// If it is.
     pub fn running(self) -> Result<Self, Error> {
         if self.snapshot.source == Source::Disk { Err(Unavailable::Down.into()) } else { Ok(self) }
     }
 
     /// Pacemaker's status, and what all servers say now.
-    ///
-    /// # Errors
-    /// When Pacemaker's tools cannot read the CIB.
     pub fn overview(&self, deadline: Deadline) -> Result<Overview, Error> {
         look(deadline, |limit| overview::gather(&self.snapshot, &self.definition, limit))
     }
 
     /// The same, and what the agents have published.
-    ///
-    /// # Errors
-    /// As [`Self::overview`].
     pub fn everything(&self, deadline: Deadline) -> Result<(Overview, Published), Error> {
         let sooner = deadline.at_most(deadline.remaining() * 2 / 3);
         let read = || overview::gather_published(&self.snapshot, &self.definition.resource, sooner);
@@ -108,9 +90,6 @@ impl Context {
     }
 
     /// Pacemaker's status, without asking any server.
-    ///
-    /// # Errors
-    /// As [`Self::overview`].
     pub fn glance(&self) -> Result<Overview, Error> {
         look(self.options.deadline(5), |limit| overview::without_servers(&self.snapshot, &self.definition, limit))
     }
@@ -153,21 +132,16 @@ impl Context {
     }
 
     /// What Pacemaker would do with this CIB.
-    ///
-    /// # Errors
-    /// As [`Self::overview`].
     pub fn plan_of(&self, cib: &Cib) -> Result<Vec<Planned>, Error> {
         look(self.options.deadline(5), |limit| scheduler::plan(cib, &[], limit))
     }
 
     /// The person who changes something, as `alice@srv3`.
-    #[must_use]
     pub fn who(&self) -> String {
         user_at(self.snapshot.here.as_ref())
     }
 
     /// How a suggested command begins: `pgbaton`, with `-r` if there are several resources.
-    #[must_use]
     pub fn program(&self) -> String {
         match self.snapshot.cib.resources().len() {
             1 => "pgbaton".to_owned(),
@@ -183,7 +157,6 @@ impl Context {
     }
 
     /// The exit code of a command that has shown what it could: 102 if the cluster is down, else the given one.
-    #[must_use]
     pub fn shown(&self, exit: Exit) -> Exit {
         if self.snapshot.source == Source::Disk { Exit::NoCluster } else { exit }
     }
@@ -205,15 +178,11 @@ pub(super) fn judge_all(facts: &Facts) -> Findings {
 }
 
 /// The error of a command that needs quorum.
-#[must_use]
 pub fn no_quorum() -> Error {
     Exit::NoQuorum.because("no quorum, so nothing was changed; pgbaton status shows who is missing")
 }
 
 /// The node that the user has named.
-///
-/// # Errors
-/// When the cluster has none of that name.
 pub fn named<'a>(overview: &'a Overview, name: &str) -> Result<&'a Member, Error> {
     overview.status.member(name).ok_or_else(|| {
         let nodes = listed(overview.status.members.iter().map(|member| &member.name), ", ");

@@ -21,7 +21,7 @@ use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
 use crate::policy::overview::pacemaker::{Member, Planned, in_words};
-use crate::policy::overview::silence_kind::SilenceKind;
+use crate::policy::silence::SilenceKind;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::{is_standby, other_in_words};
 use crate::policy::warnings::retained_by_none;

@@ -20,7 +20,7 @@ use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::serving;
 use crate::survey::snapshot::is_root;
 use crate::sys::Deadline;
-use crate::types::{KeptAside, KeptEntry, KeptVersion, LostCommits, NodeName, as_user, listed, size};
+use crate::types::{KeptAside, KeptVersion, LostCommits, NodeName, as_user, listed, size};
 
 /// How long a removal may take.
 const REMOVAL: Duration = Duration::from_secs(3600);
@@ -68,7 +68,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 fn list(context: &Context) -> Exit {
-    let mut lists = reports::read_kept_entries(&context.cluster, &context.snapshot.cib);
+    let mut lists = reports::read_kept(&context.cluster, &context.snapshot.cib);
     if let (Some(here), Ok(own)) = (&context.snapshot.here, summaries(context)) {
         lists.retain(|(node, _)| node != here);
         lists.insert(0, (here.clone(), Some(own)));
@@ -82,7 +82,7 @@ fn list(context: &Context) -> Exit {
         context.json("kept", json!({"kept": kept, "unreadable": unreadable}));
     } else if !rows.is_empty() {
         context.out.table("", &["NODE", "NAME", ">SIZE", "HOLDS", "LOST COMMITS"], &rows);
-        if all().any(|(_, (_, version))| is_whole(*version)) && !has_primary(context) {
+        if all().any(|(_, kept)| is_whole(kept.version)) && !has_primary(context) {
             context.out.labelled(Tone::Warning, "! ", "no primary runs, so a whole directory may be the last copy");
         }
         context.out.command("\nFor more, on that node: ", &format!("{} kept show NAME", context.program()));
@@ -97,8 +97,8 @@ fn list(context: &Context) -> Exit {
     Exit::Attention
 }
 
-fn row(node: &NodeName, (kept, version): &KeptEntry) -> Vec<String> {
-    let holds = match (version, kept.fork()) {
+fn row(node: &NodeName, kept: &KeptAside) -> Vec<String> {
+    let holds = match (kept.version, kept.fork()) {
         (Some(KeptVersion { major, is_linked: false }), _) => format!("PostgreSQL {major}, whole"),
         (Some(KeptVersion { major, is_linked: true }), _) => format!("PostgreSQL {major}, linked: never start"),
         (None, Some(fork)) => format!("WAL beyond {}", fork.end),
@@ -120,7 +120,7 @@ fn size_of(kept: &KeptAside) -> String {
     kept.bytes.map_or_else(|| "?".to_owned(), size)
 }
 
-fn json(node: Option<&NodeName>, (kept, version): &KeptEntry) -> Value {
+fn json(node: Option<&NodeName>, kept: &KeptAside) -> Value {
     json!({
         "node": node.map(ToString::to_string),
         "name": kept.name.as_str(),
@@ -131,8 +131,8 @@ fn json(node: Option<&NodeName>, (kept, version): &KeptEntry) -> Value {
         "commits": kept.commits.count(),
         "may_hold_lost_commits": kept.commits.may_exist(),
         "may_hold_acknowledged_commits": kept.commits.may_be_acknowledged(),
-        "version": version.map(|version| version.major),
-        "linked": version.is_some_and(|version| version.is_linked),
+        "version": kept.version.map(|version| version.major),
+        "linked": kept.version.is_some_and(|version| version.is_linked),
     })
 }
 
@@ -140,7 +140,7 @@ fn show(context: &Context, path: Option<&Path>) -> Outcome {
     let (item, out) = (find(context, path)?, context.out);
     let (path, waldump) = (item.path().display().to_string(), waldump(context, &item));
     if out.is_json {
-        let mut all = json(context.snapshot.here.as_ref(), &item.entry());
+        let mut all = json(context.snapshot.here.as_ref(), &item.summary);
         (all["path"], all["pg_waldump"], all["readme"]) = (path.into(), waldump.into(), item.readme.into());
         context.json("kept-show", all);
         return Ok(Exit::Done);
@@ -182,7 +182,7 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
             None => Ok(()),
         };
     refuse_if_needed()?;
-    let risk = match item.version {
+    let risk = match item.summary.version {
         _ if item.summary.commits.may_exist() => match item.summary.commits.count() {
             Some(count) => format!(" It holds the only copy of some commits: {count}."),
             None => " It may hold the only copy of some commits.".to_owned(),
@@ -217,7 +217,8 @@ fn has_primary(context: &Context) -> bool {
 
 /// Until this node has the new version's database, only a primary shows that another copy exists.
 fn need_as_last_copy(context: &Context, instance: &Instance, item: &Item) -> Option<String> {
-    let may_be_last = is_whole(item.version) && awaits_database(instance.data_directory()) && !has_primary(context);
+    let may_be_last =
+        is_whole(item.summary.version) && awaits_database(instance.data_directory()) && !has_primary(context);
     may_be_last.then(|| {
         let program = context.program();
         format!("it may be the last copy of the database, since this node has none and no primary runs; see {program} status")
@@ -227,7 +228,7 @@ fn need_as_last_copy(context: &Context, instance: &Instance, item: &Item) -> Opt
 /// Does what the next monitor would, since none may run here. A change without quorum could outrank the majority's.
 fn publish(context: &Context) -> Option<()> {
     let (list, now) = (summaries(context).ok()?, Context::to_change(&context.options).ok()?);
-    reports::publish_kept_entries(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
+    reports::publish_kept(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
 }
 
 fn local(context: &Context) -> Result<Instance, Error> {
@@ -245,8 +246,8 @@ fn items(context: &Context) -> Result<Vec<Item>, Error> {
         .map_err(|error| Exit::CannotTell.because(format!("cannot look beside the data directory: {error}")))
 }
 
-fn summaries(context: &Context) -> Result<Vec<KeptEntry>, Error> {
-    Ok(items(context)?.iter().map(Item::entry).collect())
+fn summaries(context: &Context) -> Result<Vec<KeptAside>, Error> {
+    Ok(items(context)?.into_iter().map(|item| item.summary).collect())
 }
 
 /// Only what the agent has made can be found, whatever path is given.

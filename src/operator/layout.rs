@@ -4,7 +4,6 @@
 pub const WIDTH: usize = 100;
 
 /// Breaks text at blanks. The first line begins with `label`, and the others are indented as far.
-#[must_use]
 pub fn paragraph(label: &str, text: &str) -> String {
     fill(label, text.split(' '), "")
 }
@@ -28,7 +27,6 @@ pub(super) fn advice(label: &str, text: &str) -> String {
 
 /// The same for a command, so that a shell still takes it: lines end with a backslash, and not within quotes.
 /// Only XML and queries are broken there, outside their values, where a line break means no more than a blank.
-#[must_use]
 pub fn command(label: &str, text: &str) -> String {
     let mut open = None;
     let words = text.split(|c| {
@@ -79,7 +77,6 @@ fn fill<'a>(label: &str, mut words: impl Iterator<Item = &'a str>, ending: &str)
 
 /// The heading and the rows of a table. A title that begins with `>` is aligned right. Where the table is too wide, its
 /// widest cells go on in further lines of the same row.
-#[must_use]
 pub fn table(indent: &str, titles: &[&str], rows: &[Vec<String>]) -> Vec<String> {
     let heading: Vec<_> = titles.iter().map(|title| title.trim_start_matches('>').to_owned()).collect();
     let all = || std::iter::once(&heading).chain(rows);

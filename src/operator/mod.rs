@@ -166,7 +166,6 @@ impl NewerCommand {
 }
 
 /// What this process's arguments ask for, whichever command that is.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Invocation(Asked);
 
@@ -178,15 +177,11 @@ enum Asked {
 
 impl Invocation {
     /// Reads the arguments, and runs nothing.
-    ///
-    /// # Errors
-    /// The exit code, after help or a complaint has been printed.
     pub fn parse() -> Result<Self, Exit> {
         read_arguments().map(Invocation).map_err(|error| explain_usage(&error))
     }
 
     /// Returns the exit code. What belongs to the agent is passed on to one of these two.
-    #[must_use]
     pub fn run(self, ocf: fn(&str) -> i32, rejoin: fn(u64) -> i32) -> i32 {
         match self.0 {
             Asked::Newer(command, options) => run_logged(&options, |options| command.run(options)) as i32,
@@ -205,17 +200,14 @@ fn run_logged(options: &Options, command: impl FnOnce(&Options) -> Outcome) -> E
 }
 
 /// The command line with all commands, for the help, the manual and the completions.
-#[doc(hidden)]
-#[must_use]
 pub fn whole_command_line() -> clap::Command {
     NewerCommand::augment_subcommands(CommandLine::command())
 }
 
 /// Reads this process's arguments, for users of earlier releases of the library.
 ///
-/// # Errors
-/// The exit code, after help or a complaint has been printed. A command that [`Command`] has no variant for cannot be
-/// returned either; it is run, and this is its exit code.
+/// The error is the exit code, after help or a complaint has been printed. A command that [`Command`] has no variant
+/// for cannot be returned either; it is run, and this is its exit code.
 pub fn parse() -> Result<CommandLine, Exit> {
     match Invocation::parse()?.0 {
         Asked::Released(line) => Ok(*line),
@@ -250,7 +242,6 @@ fn explain_usage(error: &clap::Error) -> Exit {
 }
 
 /// Runs a command, and prints its error if it has one.
-#[must_use]
 pub fn run(options: &Options, command: &Command) -> Exit {
     conclude(options, command.run(options))
 }
@@ -260,15 +251,11 @@ fn conclude(options: &Options, outcome: Outcome) -> Exit {
 }
 
 /// Runs `pgbaton pgbouncer TASK`, a worker that the agent or a command has started.
-#[doc(hidden)]
-#[must_use]
 pub fn pgbouncer_worker() -> Exit {
     pgbouncer::work().unwrap_or_else(|error| fail(Output::plain(false), &error))
 }
 
 /// Runs `pgbaton upgrade-node STEP ID`, a worker that the agent has started.
-#[doc(hidden)]
-#[must_use]
 pub fn upgrade_worker() -> Exit {
     upgrade::worker::work().unwrap_or_else(|error| fail(Output::plain(false), &error))
 }

@@ -54,23 +54,18 @@ pub enum Color {
 
 impl Options {
     /// The resource that `-r` or the environment names.
-    #[must_use]
     pub fn named_resource(&self) -> Option<String> {
         self.resource.clone().or(std::env::var("PGBATON_RESOURCE").ok()).filter(|name| !name.is_empty())
     }
 
     /// The end of a look that begins now and takes at most so many seconds, unless `--timeout` says otherwise or
     /// the node has proved to be busy.
-    #[must_use]
     pub fn deadline(&self, seconds: u64) -> Deadline {
         Deadline::after(self.timeout.unwrap_or(Duration::from_secs(seconds) * patience::factor()))
     }
 }
 
 /// Parses an argument that is a span of time.
-///
-/// # Errors
-/// When it is none, zero, or more than a year.
 pub fn duration(text: &str) -> Result<Duration, &'static str> {
     let is_sensible = |time: &Duration| !time.is_zero() && time.as_secs() <= 366 * 86_400;
     parse_span(text).filter(is_sensible).ok_or("give a time like 90s, 30min or 2h")

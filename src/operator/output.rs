@@ -35,7 +35,6 @@ pub struct Output {
 
 impl Output {
     /// By the options, `NO_COLOR`, and whether stdout is a terminal.
-    #[must_use]
     pub fn new(options: &Options) -> Self {
         let is_welcome = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) && !options.json;
         let by_itself = options.color == Color::Auto && is_welcome && io::stdout().is_terminal();
@@ -119,9 +118,6 @@ pub fn complain(message: &str) {
 }
 
 /// Asks the user to type `word`, unless `--yes` was given. Whatever was read before may be old afterwards.
-///
-/// # Errors
-/// When the answer is another, or there is nobody to ask.
 pub fn confirm(yes: bool, question: &str, word: &str) -> Result<(), Error> {
     if yes {
         return Ok(());
@@ -135,16 +131,4 @@ pub fn confirm(yes: bool, question: &str, word: &str) -> Result<(), Error> {
         Ok(_) if answer.trim() == word => Ok(()),
         _ => Err(Exit::Attention.because("not confirmed; nothing was changed")),
     }
-}
-
-// Kept for users of earlier releases of the library.
-#[doc(hidden)]
-#[must_use]
-pub fn object(fields: Vec<(&str, Value)>) -> Value {
-    Value::from_iter(fields)
-}
-
-#[doc(hidden)]
-pub fn text(value: Option<impl ToString>) -> Value {
-    value.map(|value| value.to_string()).into()
 }

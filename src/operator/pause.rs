@@ -13,9 +13,9 @@ use super::options::{Options, duration};
 use super::output::Tone;
 use crate::cluster::{pause, scheduler, site};
 use crate::policy::overview::definition::Pause;
-use crate::policy::overview::facts::Silence;
 use crate::policy::overview::outlook::{difference, unwatched_loss};
 use crate::policy::overview::pacemaker::{Member, Planned, Presence, in_words};
+use crate::policy::silence::Silence;
 use crate::sys::now;
 use crate::types::Role;
 

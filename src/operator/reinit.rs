@@ -21,12 +21,12 @@ use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::own_commits::OwnCommits;
 use crate::policy::overview::pacemaker::{Member, Planned};
-use crate::policy::overview::reinit::{Permit, is_steady, judge_with};
-use crate::policy::reason_kind::ReasonKind;
+use crate::policy::overview::reinit::{Permit, is_steady, judge};
 use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{NodeName, NodeOrder, NodeTask, Reply, span};
+use crate::types::ReasonKind;
+use crate::types::{NodeName, Order, Reply, Task, span};
 
 /// How long a node may take to reply.
 const REPLY: Duration = Duration::from_secs(VALID_FOR);
@@ -136,7 +136,7 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
     let target = named(&overview, &arguments.node)?.clone();
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
     let disposal = if arguments.discard { Disposal::Discard } else { Disposal::KeepAside };
-    let permit = judge_with(&overview, &context.findings(&overview), &target, disposal).map_err(refused)?;
+    let permit = judge(&overview, &context.findings(&overview), &target, disposal).map_err(refused)?;
     let own_commits = || OwnCommits::of(&overview, &target, reported_wal(&context, &overview, &target));
     let loss = arguments.discard.then(own_commits);
     if permit.needs_release && from.as_ref().is_some_and(|from| *from != permit.primary) {
@@ -168,8 +168,8 @@ impl Plan {
         self.from.as_ref().unwrap_or(&self.permit.primary)
     }
 
-    fn task(&self) -> NodeTask {
-        if self.loss.is_some() { NodeTask::Discard } else { NodeTask::Clone(self.from.clone()) }
+    fn task(&self) -> Task {
+        if self.loss.is_some() { Task::Discard } else { Task::Clone(self.from.clone()) }
     }
 
     /// Returns once the record counts on all its nodes but this one. That ends by itself if no clone follows.
@@ -179,7 +179,7 @@ impl Plan {
         let mut others = context.glance()?.durable.claim.claim().map(|claim| claim.nodes.clone()).unwrap_or_default();
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
-        change::order(context, primary, NodeTask::Release(node.clone()), REPLY)?;
+        change::order(context, primary, Task::Release(node.clone()), REPLY)?;
         let is_released = course::wait_for(REPLY / 2, || {
             let now = context.again()?.glance()?;
             Ok(now.leader().is_some_and(|it| it.name == *primary)
@@ -206,9 +206,9 @@ impl Plan {
         if !is_steady(&self.target) {
             self.refuse_harmful_start()?;
             self.context.out.step(&format!("the instance on {node} is down; having Pacemaker try another start"));
-            let order = NodeOrder { time: now().as_secs(), node: node.clone(), task: self.task() };
+            let order = Order { time: now().as_secs(), node: node.clone(), task: self.task() };
             let reply = match self.order_at_start(&order) {
-                Ok(Some(Reply::Untimely(time))) => self.order_at_start(&NodeOrder { time, ..order }),
+                Ok(Some(Reply::Untimely(time))) => self.order_at_start(&Order { time, ..order }),
                 reply => reply,
             };
             // It would lapse by itself.
@@ -237,9 +237,9 @@ impl Plan {
     }
 
     /// Returns `None` if the start has succeeded this time, and so has not read the order.
-    fn order_at_start(&self, order: &NodeOrder) -> Result<Option<Reply>, Error> {
+    fn order_at_start(&self, order: &Order) -> Result<Option<Reply>, Error> {
         let (Context { cluster, options, .. }, node) = (&self.context, &order.node);
-        retry::set_node_order(cluster, node, Some(order), options.deadline(5))?;
+        retry::set_order(cluster, node, Some(order), options.deadline(5))?;
         retry::clean_up(cluster, node, options.deadline(30))?;
         let (mut pace, patience) = (Pace::up_to(Duration::from_secs(1)), Deadline::after(REPLY));
         while pace.step(patience) {
@@ -250,10 +250,8 @@ impl Plan {
                 return Ok(reply.map(|(_, reply)| reply));
             }
         }
-        let or_older = if self.loss.is_some() { ", unless its pgbaton is too old for --discard" } else { "" };
         Err(Exit::CannotTell.because(format!(
-            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows \
-             why{or_older}"
+            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows why"
         )))
     }
 }

@@ -9,7 +9,7 @@ use super::error::{Error, Exit, Outcome, refused};
 use super::options::Options;
 use super::output::Tone;
 use crate::policy::overview::pacemaker::Member;
-use crate::types::{NodeTask, Role};
+use crate::types::{Role, Task};
 
 /// Have servers read their configuration files and certificates again
 #[derive(Debug, clap::Args)]
@@ -88,9 +88,9 @@ fn reload(context: &Context, member: &Member, is_named: bool, is_dry_run: bool) 
         return Step::Stopped;
     }
     let done = if is_dry_run {
-        change::check_order(context, &member.name, NodeTask::Reload).map(|()| Step::Planned)
+        change::check_order(context, &member.name, Task::Reload).map(|()| Step::Planned)
     } else {
-        change::order(context, &member.name, NodeTask::Reload, change::ANSWERS).map(|()| Step::Reloaded)
+        change::order(context, &member.name, Task::Reload, change::ANSWERS).map(|()| Step::Reloaded)
     };
     done.unwrap_or_else(Step::NotReloaded)
 }

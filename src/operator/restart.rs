@@ -16,14 +16,14 @@ use super::pgbouncer::checkpoint;
 use super::pgbouncer::hold::Hold;
 use super::pgbouncer::plan::{PausePlan, Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
-use super::switchover::carry_out_pausing;
+use super::switchover::carry_out;
 use crate::policy::change::comeback::{self, Comeback};
 use crate::policy::change::cure::{Cure, has_successor};
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
-use crate::types::{About, NodeName, NodeTask, Role, listed, span};
+use crate::types::{About, NodeName, Role, Task, listed, span};
 
 /// A standby's monitor, which tells what is still pending, has run within this time.
 const REPORTED: Duration = Duration::from_secs(15);
@@ -157,7 +157,7 @@ fn plan(context: &Context, overview: &Overview, arguments: &Arguments) -> Result
         let node = &member.name;
         let running = Running { node, about: abouts.get(node).unwrap_or(&nothing), is_chosen: arguments.means(node) };
         if running.is_chosen && (member.role.is_some() || !arguments.nodes.is_empty()) {
-            change::check_order(context, node, NodeTask::Restart)?;
+            change::check_order(context, node, Task::Restart)?;
         }
         match member.role {
             Some(Role::Primary) => primary = Some(running),
@@ -225,12 +225,12 @@ fn take(
     let held = match manner {
         Manner::Standby | Manner::StandbyAfterPrimary => {
             change::release_if_needed(context, &look_as(context, before)?, node, wait)?;
-            change::order(context, node, NodeTask::Restart, wait)?;
+            change::order(context, node, Task::Restart, wait)?;
             await_return(context, before, node, wait)?;
             None
         }
         Manner::InPlace => in_place(context, before, node, wait, pausing)?,
-        Manner::Switchover => carry_out_pausing(&change::settled(context)?, None, "restart", wait, pausing)?.1,
+        Manner::Switchover => carry_out(&change::settled(context)?, None, "restart", wait, pausing)?.1,
     };
     context.out.step(&format!("{node} is back"));
     Ok(held)
@@ -247,11 +247,11 @@ fn in_place(
     if pausing != Pausing::No && context.definition.parameters().has_pgbouncer() {
         checkpoint::request(context, node, wait)?;
         // Now, so that the clients are not held meanwhile.
-        let context = change::prepare_order(context, node, &NodeTask::RestartInPlace)?;
+        let context = change::prepare_order(context, node, &Task::RestartInPlace)?;
         let pause = PausePlan::make(&context, before, pausing)?;
         hold = Hold::begin(&context, &pause)?;
     }
-    if let Err(error) = change::order(context, node, NodeTask::RestartInPlace, wait) {
+    if let Err(error) = change::order(context, node, Task::RestartInPlace, wait) {
         return Err(Hold::give_up(hold, error));
     }
     hold.map(Hold::release).transpose().map_err(|why| Exit::Attention.because(format!("{node} is back, but {why}")))

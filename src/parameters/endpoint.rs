@@ -5,13 +5,13 @@ use std::fmt;
 /// A server's host, and its port if that is not the usual one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
-    pub(crate) host: String,
-    pub(crate) port: Option<u16>,
+    pub host: String,
+    pub port: Option<u16>,
 }
 
 impl Endpoint {
     /// Reads `host`, `host:port`, an IPv6 address, or `[address]:port`.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => match rest.split_once(']')? {
                 (host, "") => (host, None),

@@ -108,7 +108,7 @@ impl<F: Field> Field for Option<F> {
 }
 
 /// Makes `TABLE` and a struct with one field per entry. An entry with `=> Type` also gets an accessor of the same name,
-/// which parses the field, and is public unless `visible_in` says otherwise. The keys after `long` are optional fields of
+/// which parses the field. The keys after `long` are optional fields of
 /// [`Entry`].
 macro_rules! parameters {
     (
@@ -116,7 +116,7 @@ macro_rules! parameters {
         pub struct $parameters:ident;
         $(
             $visibility:vis $name:ident: $field:ty $(=> $parsed:ty)? {
-                $(parser: $parser:expr, expected: $expected:literal, $(visible_in: $scope:tt,)?)?
+                $(parser: $parser:expr, expected: $expected:literal,)?
                 default: $default:expr,
                 reloadable: $reloadable:literal,
                 short: $short:literal,
@@ -158,7 +158,6 @@ macro_rules! parameters {
             }
 
             /// One failure for each malformed value.
-            #[must_use]
             pub fn complaints(&self) -> Vec<Failure> {
                 let parsed = [$($(Result::<$parsed, _>::err(self.$name()),)?)*];
                 parsed.into_iter().flatten().chain(self.further_complaints()).collect()
@@ -166,10 +165,7 @@ macro_rules! parameters {
 
             $($(
                 #[doc = $short]
-                ///
-                /// # Errors
-                #[doc = concat!("Unless the value is ", $expected, ".")]
-                pub $(($scope))? fn $name(&self) -> Result<$parsed, Failure> {
+                pub fn $name(&self) -> Result<$parsed, Failure> {
                     ($parser)(self.$name.as_str()).ok_or_else(|| malformed(stringify!($name), &self.$name, $expected))
                 }
             )?)*

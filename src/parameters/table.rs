@@ -12,8 +12,8 @@ use super::entry::Unset::{Empty, SameAs, Usually, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
-    Degraded, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SyncMethod, SyncMode, Transfer,
-    UnloggedData, UseSlots, stable_hash, start_option,
+    Degraded, Failure, Follow, LogFormat, Order, Priorities, Rejoin, SyncMethod, SyncMode, Transfer, UnloggedData,
+    UseSlots, stable_hash, start_option,
 };
 
 parameters! {
@@ -156,7 +156,7 @@ parameters! {
             pgbaton-rejoin(7).",
     }
 
-    pub(crate) clone_command: String {
+    pub clone_command: String {
         default: Empty,
         reloadable: true,
         short: "Shell command that restores a base backup into `%p`",
@@ -355,7 +355,7 @@ parameters! {
             address. See pgbaton-pgbouncer(7).",
     }
 
-    pub(crate) pgbouncer_user: String {
+    pub pgbouncer_user: String {
         default: Value("pgbaton"),
         reloadable: true,
         short: "User for PgBouncer's console",
@@ -375,7 +375,6 @@ parameters! {
     wake_clients: String => bool {
         parser: one_of(&[("yes", true), ("no", false)]),
         expected: "yes or no",
-        visible_in: crate,
         default: Value("yes"),
         reloadable: true,
         short: "Whether a new primary resets the connections of a lost one",
@@ -413,7 +412,7 @@ parameters! {
     }
 
     request: String => Option<Order> {
-        parser: |text: &str| if text.is_empty() { Some(None) } else { Some(NodeOrder::parse(text)?.as_released()) },
+        parser: |text: &str| if text.is_empty() { Some(None) } else { Order::parse(text).map(Some) },
         expected: "'TIME restart NODE', 'TIME reload NODE' or 'TIME clone NODE', with the time in seconds since 1970",
         default: Empty,
         reloadable: true,
@@ -435,23 +434,17 @@ parameters! {
 
 impl Parameters {
     /// The environment variables that pass the parameters on to the rejoin worker.
-    #[must_use]
     pub fn variables(&self) -> Vec<(String, String)> {
         let names = TABLE.iter().filter(|entry| entry.worker).map(|entry| entry.name);
         names.filter_map(|name| Some((format!("OCF_RESKEY_{name}"), self.text(name)?))).collect()
     }
 
-    /// The order in `request`, unless that is empty or malformed.
-    pub(crate) fn order(&self) -> Option<NodeOrder> {
-        NodeOrder::parse(&self.request)
-    }
-
     /// The server's main configuration file.
-    pub(crate) fn config_file(&self) -> PathBuf {
+    pub fn config_file(&self) -> PathBuf {
         self.given_config_file().unwrap_or_else(|| self.pgdata.join("postgresql.conf"))
     }
 
-    pub(crate) fn allow_clone(&mut self) {
+    pub fn allow_clone(&mut self) {
         "clone".clone_into(&mut self.rejoin);
     }
 
@@ -467,24 +460,22 @@ impl Parameters {
     }
 
     /// Whether there are two sites. A malformed value counts, or a typing error would switch the guards off.
-    pub(crate) fn has_other_site(&self) -> bool {
+    pub fn has_other_site(&self) -> bool {
         !self.other_site.is_empty()
     }
 
     /// Whether any PgBouncer is named. A malformed value counts, so that a switchover is refused.
-    pub(crate) fn has_pgbouncer(&self) -> bool {
+    pub fn has_pgbouncer(&self) -> bool {
         !self.pgbouncer.is_empty()
     }
 
     /// A number that changes with any reloadable parameter.
-    #[must_use]
     pub fn digest(&self) -> u64 {
         let values = TABLE.iter().filter(|entry| entry.reloadable).filter_map(|entry| self.text(entry.name));
         stable_hash(&values.collect::<Vec<_>>().join("\n"))
     }
 
     /// The data directory: `datadir` if it is set, otherwise `pgdata`.
-    #[must_use]
     pub fn data_directory(&self) -> &Path {
         self.datadir.as_deref().unwrap_or(&self.pgdata)
     }

@@ -24,7 +24,7 @@ use crate::types::{NodeName, Score, size};
 
 /// What happens if the node is a resource's primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IfPrimary {
+pub enum IfPrimary {
     SwitchOver,
     FailOver,
     /// The resource is not the one that the command is about.
@@ -33,7 +33,7 @@ pub(crate) enum IfPrimary {
 
 /// What `explain` foresees without the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Remains {
+pub enum Remains {
     /// At a standby site, that is once it gets the ticket.
     Primary,
     /// Or it cannot tell.
@@ -45,7 +45,7 @@ pub(crate) enum Remains {
 
 /// Why the node has to stay.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error(transparent)]
     Forbidden(#[from] Forbidden),
     #[error(transparent)]
@@ -69,19 +69,19 @@ pub(crate) enum Refusal {
 
 /// One resource, and the node that is to leave or has returned.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Absence<'a> {
-    pub(crate) facts: &'a Facts,
-    pub(crate) findings: &'a Findings,
-    pub(crate) member: &'a Member,
+pub struct Absence<'a> {
+    pub facts: &'a Facts,
+    pub findings: &'a Findings,
+    pub member: &'a Member,
 }
 
 impl Absence<'_> {
-    pub(crate) fn is_primary(&self) -> bool {
+    pub fn is_primary(&self) -> bool {
         self.facts.overview.leader() == Some(self.member)
     }
 
     /// Whether the resource can bear it. Returns the warnings.
-    pub(crate) fn permit(&self, remains: Remains, if_primary: IfPrimary) -> Result<Vec<String>, Refusal> {
+    pub fn permit(&self, remains: Remains, if_primary: IfPrimary) -> Result<Vec<String>, Refusal> {
         let overview = &self.facts.overview;
         let (resource, node) = (self.facts.resource().to_owned(), self.member.name.clone());
         gate::permit(self.findings, overview, Operation::Leave(&node))?;
@@ -147,7 +147,7 @@ impl Absence<'_> {
     }
 
     /// What a node that has returned still lacks. Without a lack, the next node may leave.
-    pub(crate) fn lack(&self) -> Option<String> {
+    pub fn lack(&self) -> Option<String> {
         let (overview, member) = (&self.facts.overview, self.member);
         let node = &member.name;
         if member.presence != Presence::Online {

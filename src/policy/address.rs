@@ -17,11 +17,11 @@ use crate::types::span;
 const CLOUD_MOVE: Duration = Duration::from_secs(60);
 
 /// A cloud's move, and the default of `pgbouncer_timeout` for the rest of the switchover.
-pub(crate) const CLOUD_PAUSE: Duration = Duration::from_secs(90);
+pub const CLOUD_PAUSE: Duration = Duration::from_secs(90);
 
 /// How an agent brings packets to its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// `IPaddr` and `IPaddr2`.
     Interface,
     /// `IPv6addr`.
@@ -40,7 +40,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// `None` for a resource that has nothing to do with an address. `values` are its parameters.
-    pub(crate) fn of(class: &str, agent: &str, values: &Pairs) -> Option<Self> {
+    pub fn of(class: &str, agent: &str, values: &Pairs) -> Option<Self> {
         match agent {
             // A fence device's `ip` is that of a BMC.
             _ if class == "stonith" => None,
@@ -56,7 +56,7 @@ impl Kind {
     }
 
     /// The address among a resource's parameters, without its prefix length. A range of addresses is none.
-    pub(crate) fn host(self, values: &Pairs) -> Option<&str> {
+    pub fn host(self, values: &Pairs) -> Option<&str> {
         let value = |name: &str| values.get(name).map(|it| it.trim()).filter(|it| !it.is_empty());
         match self {
             Kind::Interface | Kind::Other => value("ip"),
@@ -85,52 +85,52 @@ impl Kind {
         Some(seconds.map(Duration::from_secs))
     }
 
-    pub(crate) fn is_of_cloud(self) -> bool {
+    pub fn is_of_cloud(self) -> bool {
         self.advised_timeouts().is_some()
     }
 
     /// Rule 3.
-    pub(crate) fn is_known(self) -> bool {
+    pub fn is_known(self) -> bool {
         self != Kind::Other
     }
 }
 
 /// A primitive that is a virtual address, or a part of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Part {
-    pub(crate) id: String,
-    pub(crate) kind: Kind,
+pub struct Part {
+    pub id: String,
+    pub kind: Kind,
     /// The address as it is written.
-    pub(crate) host: Option<String>,
+    pub host: Option<String>,
     /// What constraints should name: its group if that holds nothing but addresses, or else itself.
-    pub(crate) whole: String,
-    pub(crate) start: Limit,
-    pub(crate) stop: Limit,
+    pub whole: String,
+    pub start: Limit,
+    pub stop: Limit,
     /// The resource, and its meta attribute, that keep Pacemaker from moving it.
-    pub(crate) unmanaged_by: Option<(String, &'static str)>,
+    pub unmanaged_by: Option<(String, &'static str)>,
 }
 
 /// How long Pacemaker lets an action run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Limit {
-    pub(crate) timeout: Duration,
+pub struct Limit {
+    pub timeout: Duration,
     /// The id of its `op`, if the primitive or its template has one.
-    pub(crate) operation: Option<String>,
+    pub operation: Option<String>,
 }
 
 impl Part {
-    pub(crate) fn ip(&self) -> Option<IpAddr> {
+    pub fn ip(&self) -> Option<IpAddr> {
         self.host.as_ref()?.parse().ok()
     }
 
     /// Whether the cloud sends packets to a node that does not take them as its own.
-    pub(crate) fn lacks_interface(&self, all: &[Part]) -> bool {
+    pub fn lacks_interface(&self, all: &[Part]) -> bool {
         let has_it = |other: &Part| matches!(other.kind, Kind::Interface | Kind::Other) && other.host == self.host;
         self.kind == Kind::AwsSecondary && self.host.is_some() && !all.iter().any(has_it)
     }
 
     /// The actions that get less time than a cloud's agent asks for, each with that time.
-    pub(crate) fn short_timeouts(&self) -> Vec<(&'static str, &Limit, Duration)> {
+    pub fn short_timeouts(&self) -> Vec<(&'static str, &Limit, Duration)> {
         let Some([start, stop]) = self.kind.advised_timeouts() else { return Vec::new() };
         let mut all = vec![("start", &self.start, start), ("stop", &self.stop, stop)];
         all.retain(|(_, limit, advised)| limit.timeout < *advised);
@@ -139,7 +139,7 @@ impl Part {
 }
 
 /// The IP addresses of these parts, each once.
-pub(crate) fn ips<'a>(parts: impl IntoIterator<Item = &'a Part>) -> Vec<IpAddr> {
+pub fn ips<'a>(parts: impl IntoIterator<Item = &'a Part>) -> Vec<IpAddr> {
     let mut all = Vec::new();
     for ip in parts.into_iter().filter_map(Part::ip) {
         if !all.contains(&ip) {
@@ -150,12 +150,12 @@ pub(crate) fn ips<'a>(parts: impl IntoIterator<Item = &'a Part>) -> Vec<IpAddr> 
 }
 
 /// Rule 4: how long to wait for these parts, if `usual` is enough for an address that moves by ARP.
-pub(crate) fn patience(parts: &[Part], usual: Duration) -> Duration {
+pub fn patience(parts: &[Part], usual: Duration) -> Duration {
     if parts.iter().any(|part| part.kind.is_of_cloud()) { usual + CLOUD_MOVE } else { usual }
 }
 
 /// Why a pause of PgBouncer that lasts `longest` may end before the address has moved.
-pub(crate) fn outlasts_pause(parts: &[Part], longest: Duration) -> Option<String> {
+pub fn outlasts_pause(parts: &[Part], longest: Duration) -> Option<String> {
     let slow = parts.iter().find(|part| part.kind.is_of_cloud())?;
     if longest >= CLOUD_PAUSE {
         return None;

@@ -53,24 +53,19 @@ use super::lifecycle::raised::{Lower, in_words};
 use super::standby_health::{Course, Health, Stall};
 use crate::types::{NodeName, Role};
 
-#[doc(hidden)]
-pub use crate::compat::states::{
-    NO_SPACE, shows_hidden_trouble, shows_need_of_clone, shows_no_server, shows_rejoin, shows_streaming,
-};
-
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
 const FAR: u64 = 64 << 20;
 
 /// For each node, a state that it has shown and the reason for it.
-pub(crate) type Reasons = BTreeMap<NodeName, (String, String)>;
+pub type Reasons = BTreeMap<NodeName, (String, String)>;
 
 /// What an instance is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
     /// The role of the instance.
     pub role: Role,
-    /// The short form, for the node attribute.
-    pub words: String,
+    /// For the node attribute.
+    pub state: InstanceState,
     /// Why the instance is degraded, with the cure. It has no byte counts, so that it only changes when the cause does.
     pub degraded: Option<String>,
 }
@@ -94,7 +89,7 @@ pub struct Replay<'a> {
 
 /// Why a standby does not stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Interruption {
+pub enum Interruption {
     NoConninfo,
     MalformedConninfo,
     /// The startup process starts a WAL receiver only when it has replayed all that it has.
@@ -108,25 +103,25 @@ pub(crate) enum Interruption {
 }
 
 /// The reason of a clone that has no progress to tell.
-pub(crate) const BEING_CLONED: &str = "the instance is being cloned and will stream afterwards";
+pub const BEING_CLONED: &str = "the instance is being cloned and will stream afterwards";
 
 impl Condition {
     /// Why it is degraded, for a result that is reported only while two monitors in a row give the same reason. A WAL
     /// receiver's words may differ at each attempt, and a clone's tell its progress.
-    pub(crate) fn lasting_reason(&self) -> Option<String> {
-        if self.state().is_cloning() {
+    pub fn lasting_reason(&self) -> Option<String> {
+        if self.state.is_cloning() {
             return Some(BEING_CLONED.to_owned());
         }
         let plain = Self::of_standby(false, false, 0);
-        if self.state() == plain.state() {
+        if self.state == plain.state {
             return plain.degraded;
         }
         let without_archive = plain.without_archive();
-        if self.state() == without_archive.state() { without_archive.degraded } else { self.degraded.clone() }
+        if self.state == without_archive.state { without_archive.degraded } else { self.degraded.clone() }
     }
 
     /// A standby that does not stream.
-    pub(crate) fn interrupted(interruption: &Interruption) -> Self {
+    pub fn interrupted(interruption: &Interruption) -> Self {
         let reason = match interruption {
             Interruption::HeldBack => {
                 let reason =
@@ -148,8 +143,8 @@ impl Condition {
     }
 
     /// Corrects the condition of a standby whose WAL receiver streams.
-    pub(crate) fn with_health(self, health: Health, course: Course) -> Self {
-        if !self.state().is_streaming() {
+    pub fn with_health(self, health: Health, course: Course) -> Self {
+        if !self.state.is_streaming() {
             return self;
         }
         match health {
@@ -167,22 +162,16 @@ impl Condition {
     }
 
     /// An instance in the given state, with the reason if it is degraded.
-    pub(crate) fn new(role: Role, state: impl Into<InstanceState>, degraded: Option<String>) -> Self {
-        Condition { role, words: state.into().to_string(), degraded }
+    pub fn new(role: Role, state: impl Into<InstanceState>, degraded: Option<String>) -> Self {
+        Condition { role, state: state.into(), degraded }
     }
 
     /// A standby that is degraded for this reason.
-    pub(crate) fn degraded_standby(state: impl Into<InstanceState>, reason: impl Into<String>) -> Self {
+    pub fn degraded_standby(state: impl Into<InstanceState>, reason: impl Into<String>) -> Self {
         Self::new(Role::Standby, state, Some(reason.into()))
     }
 
-    /// What the instance is doing.
-    pub(crate) fn state(&self) -> InstanceState {
-        InstanceState::parse(&self.words)
-    }
-
     /// A standby that answers, by the most specific cause that applies.
-    #[must_use]
     pub fn of_replay(replay: &Replay<'_>) -> Self {
         match replay.target {
             _ if replay.from_itself => Self::own_upstream(),
@@ -193,7 +182,6 @@ impl Condition {
     }
 
     /// A standby that follows a primary, or should.
-    #[must_use]
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
         if paused {
             Self::degraded_standby(
@@ -210,7 +198,6 @@ impl Condition {
     }
 
     /// A standby that was not started by the agent, and has replayed up to this recovery target.
-    #[must_use]
     pub fn at_target(target: &str) -> Self {
         let reason = format!(
             "replay has stopped at {target}; restart the resource on this node to clear the target \
@@ -220,80 +207,66 @@ impl Condition {
     }
 
     /// A standby whose replay is paused by settings lower than the primary's. PostgreSQL exits if it is resumed.
-    #[must_use]
     pub fn paused_by(lower: &[Lower]) -> Self {
         let reason =
             format!("replay is paused because {}; a restart of the resource on this node ends that", in_words(lower));
         Self::degraded_standby(Activity::Paused, reason)
     }
 
-    /// A standby in the given state, with the reason if it is degraded.
-    #[must_use]
-    pub fn standby(words: impl Into<String>, degraded: Option<String>) -> Self {
-        Condition { role: Role::Standby, words: words.into(), degraded }
-    }
-
     /// A standby without a primary, with the objection to its promotion.
-    #[must_use]
     pub fn not_to_be_promoted(why: String) -> Self {
         Self::degraded_standby(Activity::NotToBePromoted, why)
     }
 
     /// A standby that restores from its archive the WAL that the primary has removed.
-    #[must_use]
     pub fn catching_up_from_archive() -> Self {
         let reason = "the primary no longer has the WAL that it needs; it is catching up through restore_command";
         Self::degraded_standby(Activity::CatchingUpFromArchive, reason)
     }
 
     /// A standby that needs WAL the primary has removed, and runs without its archive.
-    #[must_use]
     pub fn too_far_behind() -> Self {
         let reason = "the primary no longer has the WAL that it needs";
         Self::degraded_standby(Activity::TooFarBehind, reason).without_archive()
     }
 
     /// A standby whose WAL receiver cannot create the next segment.
-    #[must_use]
     pub fn no_space() -> Self {
         let reason = "the volume of pg_wal is full; free some space, but delete nothing in pg_wal";
         Self::degraded_standby(Activity::NoSpace, reason)
     }
 
     /// Adds that the standby was started without its archive.
-    #[must_use]
     pub fn without_archive(self) -> Self {
         let reason = "restore_command did not answer, so it was started without its archive; once the archive works, restart \
              the resource on this node";
-        let state = self.state().with(Remark::WithoutArchive);
+        let state = self.state.with(Remark::WithoutArchive);
         let degraded = self.degraded.map_or(reason.to_owned(), |first| format!("{first}; {reason}"));
         Self::new(self.role, state, Some(degraded))
     }
 
     /// Adds that the standby's library sorts otherwise than its indexes were built.
-    pub(crate) fn with_other_collation(self) -> Self {
-        Self::new(self.role, self.state().with(Remark::OtherCollation), self.degraded)
+    pub fn with_other_collation(self) -> Self {
+        Self::new(self.role, self.state.with(Remark::OtherCollation), self.degraded)
     }
 
     /// An instance that is in recovery and accepts no connections yet.
-    #[must_use]
     pub fn recovering(role: Role) -> Self {
         let reason = "it is recovering and accepts no connections yet; see PostgreSQL's log for progress";
         Self::new(role, Activity::Recovering, Some(reason.to_owned()))
     }
 
     /// A demoted primary whose start as a standby is deferred.
-    pub(crate) fn awaiting_departure() -> Self {
+    pub fn awaiting_departure() -> Self {
         Self::degraded_standby(Activity::Recovering, "it is started once the virtual address has left its node")
     }
 
     /// The last primary, while it stays down for its unlogged tables.
-    pub(crate) fn awaiting_election() -> Self {
+    pub fn awaiting_election() -> Self {
         Self::degraded_standby(Activity::Recovering, "it is started after the election, to keep its unlogged tables")
     }
 
     /// A standby whose upstream is its own server.
-    #[must_use]
     pub fn own_upstream() -> Self {
         let reason = "it streams from itself, so it receives no WAL: the address in primary_conninfo is this node's; \
              reject replication from 'samehost' in pg_hba.conf";
@@ -301,20 +274,12 @@ impl Condition {
     }
 
     /// An instance that is alive and refuses the agent's login.
-    #[must_use]
     pub fn login_refused(role: Role, why: &str) -> Self {
         let degraded = format!("the server refuses the agent, which cannot check it: {why}");
         Self::new(role, Activity::RefusesAgent, Some(degraded))
     }
 
-    /// A primary that is not the cluster's, with its state and the reason.
-    #[must_use]
-    pub fn primary(words: &str, degraded: String) -> Self {
-        Condition { role: Role::Primary, words: words.to_owned(), degraded: Some(degraded) }
-    }
-
     /// A primary with `streaming` standbys, out of one for each of the `others` nodes.
-    #[must_use]
     pub fn of_primary(streaming: usize, others: usize) -> Self {
         if streaming >= others {
             return Self::new(Role::Primary, Activity::Primary, None);
@@ -337,7 +302,6 @@ pub enum Showing {
 
 /// Decides by whether the last monitor saw the same state and whether it was published. `has_vanished` may run a
 /// program, and is called only if needed.
-#[must_use]
 pub fn showing(was_seen: bool, was_published: bool, has_vanished: impl FnOnce() -> bool) -> Showing {
     if !was_seen {
         Showing::Remember
@@ -371,7 +335,6 @@ pub struct DegradedStep {
 }
 
 /// The step of a monitor that finds this reason, and is `deep` or plain.
-#[must_use]
 pub fn degraded_step(before: &DegradedMemory, reason: Option<String>, deep: bool) -> DegradedStep {
     let withdraws = reason.is_none() || before.reported.is_some() && before.reported != reason;
     let reports = reason.clone().filter(|_| before.seen == reason && deep && !before.withdrawn);
@@ -396,9 +359,12 @@ mod tests {
             (false, false, FAR * 2, "not streaming", true),
         ] {
             let condition = Condition::of_standby(streams, paused, behind);
-            assert_eq!((condition.words.as_str(), condition.degraded.is_some()), (words, degraded));
+            assert_eq!((condition.state.to_string().as_str(), condition.degraded.is_some()), (words, degraded));
             let without = condition.without_archive();
-            assert_eq!((without.words, without.degraded.is_some()), (format!("{words}, without its archive"), true));
+            assert_eq!(
+                (without.state.to_string(), without.degraded.is_some()),
+                (format!("{words}, without its archive"), true)
+            );
         }
     }
 
@@ -412,7 +378,7 @@ mod tests {
             (0, 1, "alone", true),
         ] {
             let condition = Condition::of_primary(streaming, others);
-            assert_eq!((condition.words.as_str(), condition.degraded.is_some()), (words, degraded));
+            assert_eq!((condition.state.to_string().as_str(), condition.degraded.is_some()), (words, degraded));
         }
     }
 

@@ -13,21 +13,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The most connections in a list.
-pub(crate) const MOST: usize = 10_000;
+pub const MOST: usize = 10_000;
 
 /// The longest text. It is a program's argument, of which Linux allows 128 kB.
 const LONGEST: usize = 120_000;
 
 /// The ports of each client's machine.
-pub(crate) type Clients = BTreeMap<IpAddr, BTreeSet<u16>>;
+pub type Clients = BTreeMap<IpAddr, BTreeSet<u16>>;
 
 /// The clients of each address and port of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Connections(pub(crate) BTreeMap<SocketAddr, Clients>);
+pub struct Connections(pub BTreeMap<SocketAddr, Clients>);
 
 impl Connections {
     /// Lists pairs of a server and a client as far as the limits allow. Also returns how many are left out.
-    pub(crate) fn within_limits(pairs: impl IntoIterator<Item = (SocketAddr, SocketAddr)>) -> (Self, usize) {
+    pub fn within_limits(pairs: impl IntoIterator<Item = (SocketAddr, SocketAddr)>) -> (Self, usize) {
         let (mut list, mut length, mut left_out) = (Self::default(), 0, 0);
         for (number, (server, client)) in pairs.into_iter().enumerate() {
             let known = list.0.get(&server);
@@ -48,7 +48,7 @@ impl Connections {
     }
 
     /// All connections that any of the lists has.
-    pub(crate) fn merged(lists: impl IntoIterator<Item = Self>) -> Self {
+    pub fn merged(lists: impl IntoIterator<Item = Self>) -> Self {
         let mut all = Self::default();
         for (server, clients) in lists.into_iter().flat_map(|list| list.0) {
             for (host, ports) in clients {
@@ -58,7 +58,7 @@ impl Connections {
         all
     }
 
-    pub(crate) fn from_text(text: &str) -> Option<Self> {
+    pub fn from_text(text: &str) -> Option<Self> {
         let (mut pairs, mut server) = (Vec::new(), None);
         for word in text.split_whitespace() {
             if let Some(address) = word.strip_prefix('@') {

@@ -29,7 +29,6 @@ pub enum Agent {
 
 impl Agent {
     /// The agent of this `type` in the CIB.
-    #[must_use]
     pub fn of(name: &str) -> Option<Self> {
         match name {
             "pgsqlms" => Some(Agent::Paf),
@@ -51,7 +50,6 @@ pub enum Fate {
 const OF_PAF: [&str; 8] = ["system_user", "bindir", "pgdata", "datadir", "pghost", "pgport", "maxlag", "start_opts"];
 
 /// The fate of a parameter that is set.
-#[must_use]
 pub fn fate(agent: Agent, name: &str, value: &str) -> Fate {
     match (agent, OF_PAF.into_iter().find(|same| *same == name)) {
         _ if value.is_empty() => Fate::Dropped("it is empty"),
@@ -88,7 +86,6 @@ fn of_shell_agent(name: &str, value: &str) -> Fate {
 }
 
 /// The parameters for pgbaton.
-#[must_use]
 pub fn parameters(agent: Agent, old: &Pairs) -> Pairs {
     let mut new = Pairs::new();
     // The shell agent passes the port to the server in PGPORT, so the configuration need not have it.
@@ -107,19 +104,19 @@ pub fn parameters(agent: Agent, old: &Pairs) -> Pairs {
 
 /// What the choice of `sync` rests on.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Commits {
-    pub(crate) asked: Option<SyncMode>,
+pub struct Commits {
+    pub asked: Option<SyncMode>,
     /// The old agent writes `synchronous_standby_names` itself.
-    pub(crate) were_managed: bool,
+    pub were_managed: bool,
     /// The setting in the server's files.
-    pub(crate) standby_names: String,
+    pub standby_names: String,
     /// Why pgbaton could not manage it.
-    pub(crate) obstacle: Option<String>,
+    pub obstacle: Option<String>,
 }
 
 /// The parameter `sync`, with the reason for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum SyncChoice {
+pub enum SyncChoice {
     Asked {
         mode: SyncMode,
         standbys: usize,
@@ -133,7 +130,7 @@ pub(crate) enum SyncChoice {
 
 impl SyncChoice {
     /// The error is the obstacle to what is needed.
-    pub(crate) fn of(commits: &Commits) -> Result<Self, String> {
+    pub fn of(commits: &Commits) -> Result<Self, String> {
         let own = OwnSetting::parse(&commits.standby_names).filter(|_| !commits.were_managed);
         match (commits.asked, &commits.obstacle, own) {
             (Some(SyncMode::Off), ..) => Ok(SyncChoice::Asked { mode: SyncMode::Off, standbys: 1 }),
@@ -146,7 +143,7 @@ impl SyncChoice {
         }
     }
 
-    pub(crate) fn mode(&self) -> SyncMode {
+    pub fn mode(&self) -> SyncMode {
         match self {
             SyncChoice::Asked { mode, .. } => *mode,
             SyncChoice::AsBefore | SyncChoice::ByDefault => SyncMode::On,
@@ -154,7 +151,7 @@ impl SyncChoice {
         }
     }
 
-    pub(crate) fn parameters(&self) -> Pairs {
+    pub fn parameters(&self) -> Pairs {
         let mode = match self.mode() {
             SyncMode::Off => "off",
             SyncMode::On => "on",
@@ -169,12 +166,11 @@ impl SyncChoice {
 }
 
 /// Whether it is the shell agent, and sets `synchronous_standby_names`.
-pub(crate) fn manages_commits(agent: Agent, old: &Pairs) -> bool {
+pub fn manages_commits(agent: Agent, old: &Pairs) -> bool {
     agent == Agent::Shell && old.get("rep_mode").is_some_and(|mode| mode == "sync")
 }
 
 /// What the shell agent has left in PostgreSQL's configuration, and what the administrator has to do about it.
-#[must_use]
 pub fn afterwards(agent: Agent, old: &Pairs) -> Vec<String> {
     let value = |name| old.get(name).map(String::as_str).filter(|value| !value.is_empty());
     let directory = value("tmpdir").unwrap_or("/var/lib/pgsql/tmp");

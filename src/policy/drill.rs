@@ -16,22 +16,22 @@ use crate::policy::overview::commits;
 use crate::types::{NodeName, Score, SyncMode};
 
 /// How long after its fencing a node may still answer. By then Corosync has also missed any node that was hit instead.
-pub(crate) const MAY_ANSWER: Duration = Duration::from_secs(20);
+pub const MAY_ANSWER: Duration = Duration::from_secs(20);
 
 /// The boot IDs that the agents have published.
-pub(crate) type Boots = BTreeMap<NodeName, String>;
+pub type Boots = BTreeMap<NodeName, String>;
 
 /// What a drill rests on.
 #[derive(Debug)]
-pub(crate) struct Situation {
-    pub(crate) overview: Overview,
-    pub(crate) boots: Boots,
+pub struct Situation {
+    pub overview: Overview,
+    pub boots: Boots,
 }
 
 /// Whether a node may have reset itself on hearing of its fencing, so that its new boot ID says nothing of the device.
 /// With `fence-reaction=panic` it does so at once. Otherwise Pacemaker ends there, which takes SBD seconds to notice.
 /// The times are since the order.
-pub(crate) fn may_have_reset_itself(panics: bool, has_sbd: bool, fenced: Duration, silent: Option<Duration>) -> bool {
+pub fn may_have_reset_itself(panics: bool, has_sbd: bool, fenced: Duration, silent: Option<Duration>) -> bool {
     match silent {
         _ if !panics && !has_sbd => false,
         Some(silent) if panics => silent + Duration::from_millis(500) > fenced,
@@ -42,7 +42,7 @@ pub(crate) fn may_have_reset_itself(panics: bool, has_sbd: bool, fenced: Duratio
 
 /// How far the fenced node has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub enum Progress {
     /// These nodes have left or rebooted, which they should not have.
     OthersHit(Vec<NodeName>),
     StillRuns,
@@ -53,12 +53,12 @@ pub(crate) enum Progress {
 }
 
 impl Situation {
-    pub(crate) fn is_primary(&self, node: &NodeName) -> bool {
+    pub fn is_primary(&self, node: &NodeName) -> bool {
         self.overview.leader().is_some_and(|primary| primary.name == *node)
     }
 
     /// Whether a drill can prove anything about this node.
-    pub(crate) fn can_prove(&self, member: &Member) -> Result<(), String> {
+    pub fn can_prove(&self, member: &Member) -> Result<(), String> {
         let node = &member.name;
         Err(if self.overview.here.as_ref() == Some(node) {
             format!("{node} is this node; run the drill on another")
@@ -75,12 +75,7 @@ impl Situation {
 
     /// Compares the present with this situation. `answers_for` is the time since the fencing, if the node has answered
     /// all the while.
-    pub(crate) fn progress(
-        &self,
-        node: &NodeName,
-        now: (&Overview, &Boots),
-        answers_for: Option<Duration>,
-    ) -> Progress {
+    pub fn progress(&self, node: &NodeName, now: (&Overview, &Boots), answers_for: Option<Duration>) -> Progress {
         let (overview, boots) = now;
         let has_rebooted = |node: &NodeName| boots.get(node).zip(self.boots.get(node)).is_some_and(|(a, b)| a != b);
         let is_online = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(is_online);
@@ -119,7 +114,7 @@ impl Situation {
 }
 
 /// What it risks to fence this node as it is.
-pub(crate) fn risks_of_failover(overview: &Overview, member: &Member) -> Vec<&'static str> {
+pub fn risks_of_failover(overview: &Overview, member: &Member) -> Vec<&'static str> {
     let mut risks = Vec::new();
     if overview.leader() != Some(member) {
         return risks;

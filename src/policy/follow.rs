@@ -18,7 +18,6 @@ use crate::types::{Conninfo, NodeName};
 pub const FIRST_RELOADABLE_VERSION: u32 = 13;
 
 /// The node that this one has to follow.
-#[must_use]
 pub fn leader<'a>(own: &NodeName, promoted: &'a [NodeName]) -> Option<&'a NodeName> {
     match promoted {
         [node] if node != own => Some(node),
@@ -27,13 +26,11 @@ pub fn leader<'a>(own: &NodeName, promoted: &'a [NodeName]) -> Option<&'a NodeNa
 }
 
 /// The address of a node: its attribute, or its name if that is missing or empty.
-#[must_use]
 pub fn address<'a>(node: &'a NodeName, attributes: &'a BTreeMap<NodeName, String>) -> &'a str {
     attributes.get(node).map(|address| address.trim()).filter(|address| !address.is_empty()).unwrap_or(node.as_str())
 }
 
 /// The connection string with this host, or `None` when the present one is right already.
-#[must_use]
 pub fn wanted(present: &Conninfo, host: &str) -> Option<Conninfo> {
     let mut wanted = present.clone();
     if present.get("host") != Some(host) {
@@ -51,7 +48,6 @@ pub fn wanted(present: &Conninfo, host: &str) -> Option<Conninfo> {
 
 /// The connection string that reaches this host by its addresses but keeps the previous host name, which libpq uses to
 /// look up the password and to check the certificate. `None` if there was no name, or it already names this host.
-#[must_use]
 pub fn redirected(present: &Conninfo, host: &str, addresses: &[String]) -> Option<Conninfo> {
     let names: Vec<_> = present.get("host")?.split(',').collect();
     let name = names.first().filter(|name| !name.is_empty() && !name.starts_with('/') && !names.contains(&host))?;
@@ -61,7 +57,6 @@ pub fn redirected(present: &Conninfo, host: &str, addresses: &[String]) -> Optio
 }
 
 /// The connection string with this node's `application_name`; `None` if it has that already, or is empty (no upstream).
-#[must_use]
 pub fn named(present: &Conninfo, own: &NodeName) -> Option<Conninfo> {
     let is_right = present.get("application_name").is_some_and(|name| own.is_named(name));
     (!is_right && !present.expose().trim().is_empty()).then(|| present.with("application_name", own.as_str()))

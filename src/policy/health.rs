@@ -55,7 +55,6 @@ pub enum Replication {
 
 impl Replication {
     /// From `sync_state` in `pg_stat_replication`.
-    #[must_use]
     pub fn of(sync_state: &str) -> Option<Self> {
         match sync_state {
             "sync" => Some(Replication::Sync),
@@ -103,7 +102,6 @@ pub enum Health {
 }
 
 /// The result, with its reason. Words of a server come only after a colon.
-#[must_use]
 pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
     let Facts { role, is_unmanaged, lag, unfit, replication, quorum } = facts;
     let unfit = unfit.filter(|_| !wanted.accepts_unfit);
@@ -129,7 +127,7 @@ pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
 }
 
 /// The same for a server that is about to be stopped. One that was promoted meanwhile will not be, and has all clients.
-pub(crate) fn judge_draining(wanted: &Wanted, facts: &Facts) -> (Health, String) {
+pub fn judge_draining(wanted: &Wanted, facts: &Facts) -> (Health, String) {
     match facts.role {
         Role::Standby => (Health::OtherRole, "standby, being drained".to_owned()),
         Role::Primary => judge(wanted, facts),

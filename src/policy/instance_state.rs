@@ -15,7 +15,7 @@ use crate::types::{Lsn, NodeName, Timeline};
 
 /// The state of an instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct InstanceState {
+pub struct InstanceState {
     activity: Activity,
     remarks: Vec<Remark>,
     words: String,
@@ -23,7 +23,7 @@ pub(crate) struct InstanceState {
 
 /// The main part of a state. `docs/states.md` explains each.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Activity {
+pub enum Activity {
     Primary,
     /// Only some standbys of this primary stream.
     LacksStandbys {
@@ -88,7 +88,7 @@ pub(crate) enum Activity {
 
 /// An addition to an activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Remark {
+pub enum Remark {
     WithoutArchive,
     WaitsCancelled,
     OneZone,
@@ -297,7 +297,7 @@ impl fmt::Display for InstanceState {
 
 impl InstanceState {
     /// Reads the attribute, whichever release has written it.
-    pub(crate) fn parse(words: &str) -> Self {
+    pub fn parse(words: &str) -> Self {
         let parts: Vec<_> = words.split(SEPARATOR).collect();
         // Some activities have a comma themselves, so the longest one counts.
         let known = (1..=parts.len()).rev().find_map(|length| Activity::parse(&parts[..length].join(SEPARATOR)));
@@ -310,78 +310,78 @@ impl InstanceState {
         }
     }
 
-    pub(crate) fn activity(&self) -> &Activity {
+    pub fn activity(&self) -> &Activity {
         &self.activity
     }
 
-    pub(crate) fn with(mut self, remark: Remark) -> Self {
+    pub fn with(mut self, remark: Remark) -> Self {
         self.words = format!("{}{SEPARATOR}{}", self.words, remark.words());
         self.remarks.push(remark);
         self
     }
 
-    pub(crate) fn is_held_back(&self) -> bool {
+    pub fn is_held_back(&self) -> bool {
         self.remarks.contains(&Remark::HeldBack)
     }
 
     /// Another activity with the same remarks, a newer agent's included.
-    pub(crate) fn with_activity(self, activity: Activity) -> Self {
+    pub fn with_activity(self, activity: Activity) -> Self {
         let remarks = self.words.strip_prefix(&self.activity.to_string()).unwrap_or_default();
         InstanceState { words: format!("{activity}{remarks}"), activity, remarks: self.remarks }
     }
 
     /// The words for a place that names the role already.
-    pub(crate) fn without_role(&self) -> &str {
+    pub fn without_role(&self) -> &str {
         self.words.strip_prefix("primary, ").unwrap_or(&self.words)
     }
 
     /// Whether this is a state of a primary.
-    pub(crate) fn is_primary(&self) -> bool {
+    pub fn is_primary(&self) -> bool {
         self.activity.group() == Group::Primary
     }
 
     /// Whether the standby was receiving WAL from another server.
-    pub(crate) fn is_streaming(&self) -> bool {
+    pub fn is_streaming(&self) -> bool {
         self.activity.group() == Group::Streams
     }
 
     /// Whether a rewind or clone is under way, and has not failed repeatedly.
-    pub(crate) fn is_being_rebuilt(&self) -> bool {
+    pub fn is_being_rebuilt(&self) -> bool {
         self.activity.group() == Group::Rebuilds
     }
 
     /// Whether the instance is being rewound or cloned, or waits for that.
-    pub(crate) fn is_rejoining(&self) -> bool {
+    pub fn is_rejoining(&self) -> bool {
         matches!(self.activity.group(), Group::Rebuilds | Group::Stalled)
     }
 
     /// Whether the instance is no usable copy yet, however well its rewind or clone is going.
-    pub(crate) fn is_unfinished(&self) -> bool {
+    pub fn is_unfinished(&self) -> bool {
         self.is_rejoining() || self.activity == Activity::Recovering
     }
 
     /// Whether the instance may have no server, although Pacemaker counts it as running.
-    pub(crate) fn may_have_no_server(&self) -> bool {
+    pub fn may_have_no_server(&self) -> bool {
         matches!(self.activity.group(), Group::Rebuilds | Group::Stalled | Group::GivenUp)
     }
 
     /// Whether it has data of the cluster, which has diverged.
-    pub(crate) fn is_about_a_rewind(&self) -> bool {
+    pub fn is_about_a_rewind(&self) -> bool {
         matches!(self.activity, Activity::Rewinding | Activity::RewindingFails | Activity::CannotBeRewound)
     }
 
     /// Whether the instance has a trouble that its server does not show to anybody else.
-    pub(crate) fn has_hidden_trouble(&self) -> bool {
+    pub fn has_hidden_trouble(&self) -> bool {
         self.activity.group() == Group::HiddenTrouble
     }
 
     /// Whether only a new copy helps.
-    pub(crate) fn needs_clone(&self) -> bool {
+    pub fn needs_clone(&self) -> bool {
         self.activity.group() == Group::Unusable || self.activity == Activity::CannotBeRewound
     }
 
     /// Whether the state has a cause that its words do not tell, and that only the node itself knows.
-    pub(crate) fn needs_reason(&self) -> bool {
+    pub fn needs_reason(&self) -> bool {
         match self.activity.group() {
             Group::Stalled | Group::GivenUp | Group::HiddenTrouble => true,
             Group::Primary => {
@@ -393,7 +393,7 @@ impl InstanceState {
     }
 
     /// Whether a clone is under way, and not known to fail.
-    pub(crate) fn is_cloning(&self) -> bool {
+    pub fn is_cloning(&self) -> bool {
         matches!(self.activity, Activity::Cloning(_))
     }
 }

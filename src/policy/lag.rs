@@ -15,25 +15,25 @@ pub const LOWEST: u64 = 16 << 20;
 
 /// So much WAL waits for replay whenever a query holds that up for a moment. It is no reason to end the query, or to
 /// refuse a switchover.
-pub(crate) const NEGLIGIBLE: u64 = 1 << 20;
+pub const NEGLIGIBLE: u64 = 1 << 20;
 
 /// For how long bounds that still hold are left alone.
 pub const REST: Duration = Duration::from_secs(60);
 
 /// A switchover is refused if clients would wait for replay for longer than this.
-pub(crate) const SHORT_REPLAY: Duration = Duration::from_secs(10);
+pub const SHORT_REPLAY: Duration = Duration::from_secs(10);
 
 /// How long ago the primary wrote what each of its WAL receivers replays now, by `application_name`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReplayLags(pub BTreeMap<String, Duration>);
+pub struct ReplayLags(pub BTreeMap<String, Duration>);
 
 impl ReplayLags {
-    pub(crate) fn of(&self, node: &NodeName) -> Option<Duration> {
+    pub fn of(&self, node: &NodeName) -> Option<Duration> {
         self.0.get(node.application_name()).copied()
     }
 
     /// The lag of a standby with so many bytes of `backlog`, if it is too long for a promotion.
-    pub(crate) fn if_long(&self, node: &NodeName, backlog: u64) -> Option<Duration> {
+    pub fn if_long(&self, node: &NodeName, backlog: u64) -> Option<Duration> {
         self.of(node).filter(|lag| *lag > LONG_REPLAY && backlog > NEGLIGIBLE)
     }
 }
@@ -50,7 +50,6 @@ pub struct Lag {
 }
 
 /// The bounds for the standbys whose positions a primary sees.
-#[must_use]
 pub fn bounds(connected: &[Connected], end: Lsn) -> Vec<Lag> {
     let lag = |standby: &Connected| {
         let (behind, unreplayed) =
@@ -65,7 +64,6 @@ fn bound(bytes: u64) -> u64 {
 }
 
 /// Whether the bounds that were `published` so long ago are replaced.
-#[must_use]
 pub fn is_due(published: &[Lag], age: Duration, now: &[Lag]) -> bool {
     let stands = |old: &Lag, new: &Lag| match age < REST {
         true => old.node == new.node && old.behind >= new.behind && old.unreplayed >= new.unreplayed,
@@ -79,7 +77,7 @@ pub fn is_due(published: &[Lag], age: Duration, now: &[Lag]) -> bool {
 /// Under a bulk load the standbys' lags swing in turns. If raising one bound lowered the others, the next monitor would
 /// have to raise those again. A standby that comes or goes does lower them, or one that reconnects every few seconds would
 /// keep the others' bounds high for good.
-pub(crate) fn to_publish(published: &[Lag], age: Duration, now: &[Lag]) -> Option<Vec<Lag>> {
+pub fn to_publish(published: &[Lag], age: Duration, now: &[Lag]) -> Option<Vec<Lag>> {
     if !is_due(published, age, now) {
         return None;
     }

@@ -15,7 +15,7 @@ use std::fmt;
 
 /// Where a primary would not listen. It is printed after the node's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lack {
+pub enum Lack {
     AnyNetwork,
     VirtualAddress(IpAddr),
 }
@@ -38,23 +38,23 @@ fn is_loopback(entry: &str) -> bool {
 }
 
 /// Whether the list has the wildcard for all families of addresses.
-pub(crate) fn is_everywhere(list: &str) -> bool {
+pub fn is_everywhere(list: &str) -> bool {
     entries(list).any(|entry| entry == "*")
 }
 
 /// Whether a server listens on this address whenever its node has it.
-pub(crate) fn has_wildcard_for(list: &str, address: IpAddr) -> bool {
+pub fn has_wildcard_for(list: &str, address: IpAddr) -> bool {
     let is_of_family = |ip: IpAddr| ip.is_unspecified() && ip.is_ipv4() == address.is_ipv4();
     is_everywhere(list) || entries(list).any(|entry| entry.parse().is_ok_and(is_of_family))
 }
 
 /// Whether the list shows that its server is meant to be reached at this address.
-pub(crate) fn is_meant_for(list: &str, address: IpAddr) -> bool {
+pub fn is_meant_for(list: &str, address: IpAddr) -> bool {
     has_wildcard_for(list, address) || entries(list).any(|entry| entry.parse() == Ok(address))
 }
 
 /// Applies the rules.
-pub(crate) fn lack(list: &str, virtual_addresses: &[IpAddr], binds_nonlocal: bool) -> Option<Lack> {
+pub fn lack(list: &str, virtual_addresses: &[IpAddr], binds_nonlocal: bool) -> Option<Lack> {
     if entries(list).all(is_loopback) {
         return Some(Lack::AnyNetwork);
     }

@@ -7,7 +7,7 @@ use super::warnings::NotLoadedCause;
 /// What `openssl` has found in a certificate's file. It holds until that file or the key's changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Examined {
+pub struct Examined {
     /// A digest of the names and times of both files.
     pub stamp: u64,
     /// A digest of the certificate.
@@ -20,7 +20,7 @@ pub(crate) struct Examined {
 /// What one look at the certificates leaves for the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct CertificateMemory {
+pub struct CertificateMemory {
     pub server: Option<Examined>,
     pub replication: Option<Examined>,
     /// The certificate that the server presents.
@@ -34,7 +34,7 @@ pub(crate) struct CertificateMemory {
 impl CertificateMemory {
     /// Notes what the server has loaded, and returns why that is not `file`. A reload passes over files that it cannot
     /// use, and keeps the old certificate. A file that is written again with the same certificate needs no reload.
-    pub(crate) fn compare(&mut self, file: &Examined, changed_ms: u64, reloaded_ms: u64) -> Option<NotLoadedCause> {
+    pub fn compare(&mut self, file: &Examined, changed_ms: u64, reloaded_ms: u64) -> Option<NotLoadedCause> {
         if file.ends.is_none() {
             return Some(NotLoadedCause::NoCertificate);
         }

@@ -1,21 +1,21 @@
 //! When was a line of a log written?
 
-use crate::types::Moment;
+use jiff::fmt::strtime::BrokenDownTime;
 
-const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+use crate::types::{Moment, leading_offset};
 
 /// What a log leaves out of its times.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Calendar {
-    pub(crate) now: Moment,
+pub struct Calendar {
+    pub now: Moment,
     /// The seconds by which this machine's zone is ahead of UTC.
-    pub(crate) offset: i64,
+    pub offset: i64,
 }
 
 impl Calendar {
     /// Reads `2027-01-10 02:00:07.5 UTC` near the beginning of a line, or syslog's `Jan 10 02:00:07` at it. A zone that is
     /// only named is taken to be this machine's.
-    pub(crate) fn time_of(self, line: &str) -> Option<Moment> {
+    pub fn time_of(self, line: &str) -> Option<Moment> {
         let (local, offset) = match self.of_syslog(line) {
             Some(local) => (local, None),
             None => {
@@ -26,33 +26,37 @@ impl Calendar {
     }
 
     fn of_syslog(self, line: &str) -> Option<Moment> {
-        let line = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map_or(line, |(_, rest)| rest);
-        let month = MONTHS.iter().position(|name| line.starts_with(name))? + 1;
-        let mut words = line.split_whitespace().skip(1);
-        let (day, time): (u8, _) = (words.next()?.parse().ok()?, words.next()?.get(..8)?);
+        let stamp = syslog_stamp(line)?;
         // In this zone the next year may have begun.
         let tomorrow = Moment(self.now.0 + 86_400);
         let latest: u32 = tomorrow.to_string().get(..4)?.parse().ok()?;
-        let in_year = |year: u32| format!("{year}-{month:02}-{day:02}T{time}Z").parse::<Moment>().ok();
+        let in_year = |year: u32| Moment::in_format("%Y %b %e %T", &format!("{year} {stamp}"));
         in_year(latest).filter(|time| *time <= tomorrow).or_else(|| in_year(latest - 1))
     }
 }
 
 /// The time near the beginning of a line as it stands there, with its fraction and its zone.
-pub(crate) fn stamp_in(line: &str) -> Option<&str> {
-    let line = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map_or(line, |(_, rest)| rest);
-    if MONTHS.iter().any(|name| line.starts_with(name)) {
-        return line.get(..15).filter(|stamp| stamp[3..].bytes().all(|it| it.is_ascii_digit() || b" :".contains(&it)));
+pub fn stamp_in(line: &str) -> Option<&str> {
+    if let Some(stamp) = syslog_stamp(line) {
+        return Some(stamp);
     }
     let (at, _) = line.match_indices("20").find(|(at, _)| with_year(&line[*at..]).is_some())?;
     let after_time = line[at + 19..].trim_start_matches(|c: char| c == '.' || c.is_ascii_digit());
     let zone = after_time.strip_prefix(' ').unwrap_or(after_time);
-    let after_zone = match offset_in(zone) {
-        Some(_) => zone[1..].trim_start_matches(|c: char| c == ':' || c.is_ascii_digit()),
+    let after_zone = match leading_offset(zone) {
+        Some((_, rest)) => rest,
         None => zone.trim_start_matches(|c: char| c.is_ascii_uppercase()),
     };
     let rest = if (1..=6).contains(&(zone.len() - after_zone.len())) { after_zone } else { after_time };
     Some(&line[at..line.len() - rest.len()])
+}
+
+/// `Jan 10 02:00:07` at the beginning of a line, or after its priority.
+fn syslog_stamp(line: &str) -> Option<&str> {
+    let line = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map_or(line, |(_, rest)| rest);
+    // Most lines of other logs begin with a digit, and an error of the parser is dear.
+    line.starts_with(|c: char| c.is_ascii_uppercase()).then_some(())?;
+    line.get(..BrokenDownTime::parse_prefix("%b %e %T", line).ok()?.1)
 }
 
 /// The time as if it were UTC, and its offset if it has one.
@@ -63,15 +67,7 @@ fn with_year(text: &str) -> Option<(Moment, Option<i64>)> {
     if ["Z", "UTC", "GMT"].iter().any(|name| zone.starts_with(name)) {
         return Some((local, Some(0)));
     }
-    Some((local, offset_in(zone)))
-}
-
-/// `+02`, `-0330` or `+05:30` at the beginning, in seconds.
-pub(crate) fn offset_in(zone: &str) -> Option<i64> {
-    let digits = zone.strip_prefix(['+', '-'])?;
-    let hours: i64 = digits.get(..2)?.parse().ok()?;
-    let minutes = digits[2..].trim_start_matches(':').get(..2).and_then(|it| it.parse::<u8>().ok()).unwrap_or(0);
-    Some((hours * 60 + i64::from(minutes)) * if zone.starts_with('-') { -60 } else { 60 })
+    Some((local, leading_offset(zone).map(|(offset, _)| offset.seconds().into())))
 }
 
 #[cfg(test)]

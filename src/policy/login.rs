@@ -79,7 +79,7 @@
 use core::net::IpAddr;
 
 use crate::types::PostmasterStatus;
-use crate::types::hba::{self as file, Clients, Rule, lists};
+use crate::types::hba::{Clients, Rule, lists};
 
 /// A place to connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +94,6 @@ pub struct Place {
 
 /// Where to ask, by the parameters (the port may be unusable) and by what `postmaster.pid` says. Directories are
 /// compared as text: links are resolved by the caller.
-#[must_use]
 pub fn places(configured: (&str, Option<u16>), file: (Option<&str>, Option<u16>)) -> Vec<Place> {
     let by_file = match file {
         (Some(directory), Some(port)) => Some(Place { host: directory.to_owned(), port, is_certain: true }),
@@ -131,13 +130,12 @@ pub struct PassfileKey<'a> {
 const DEFAULT_DIRECTORIES: [&str; 3] = ["/tmp", "/var/run/postgresql", "/run/postgresql"];
 
 /// The password in the text of a password file.
-#[must_use]
 pub fn password(text: &str, wanted: &PassfileKey<'_>) -> Option<String> {
     text.lines().filter(|line| !line.starts_with('#')).find_map(|line| password_in(line, wanted))
 }
 
 /// The roles that have a password for every host and database at this port, as `node prepare` stores one.
-pub(crate) fn roles_for_all_hosts(text: &str, port: u16) -> Vec<String> {
+pub fn roles_for_all_hosts(text: &str, port: u16) -> Vec<String> {
     let beginning = format!("*:{port}:*:");
     let users = text.lines().filter_map(|line| field(line.strip_prefix(&beginning)?));
     users.filter(|(user, _)| !user.is_any).map(|(user, _)| user.text).collect()
@@ -194,28 +192,20 @@ pub enum ErrorMeaning {
     Failing,
 }
 
-/// The meaning of an error's SQLSTATE (appendix A of PostgreSQL's documentation).
-#[must_use]
-pub fn error_meaning(sqlstate: &str) -> ErrorMeaning {
-    match sqlstate {
-        "57P01" | "57P02" | "57P03" => ErrorMeaning::NotNow,
-        "58000" | "58030" => ErrorMeaning::Failing,
-        code if code.starts_with("XX") => ErrorMeaning::Failing,
+/// The meaning of an error, by its SQLSTATE (appendix A of PostgreSQL's documentation) and the server's source file that
+/// has raised it. Unlike the message, that is never translated.
+pub fn error_meaning(sqlstate: &str, source_file: Option<&str>) -> ErrorMeaning {
+    match (sqlstate, source_file) {
+        ("57P01" | "57P02" | "57P03", _) => ErrorMeaning::NotNow,
+        ("58000" | "58030", _) => ErrorMeaning::Failing,
+        ("58P01" | "55000", Some("dsm_impl.c" | "dsm.c" | "dsa.c")) => ErrorMeaning::Failing,
+        ("58P01", Some("relmapper.c" | "md.c")) => ErrorMeaning::Failing,
+        (code, _) if code.starts_with("XX") => ErrorMeaning::Failing,
         _ => ErrorMeaning::LoginRefused,
     }
 }
 
-/// The same, given the server's source file that has raised the error. Unlike the message, that is never translated.
-pub(crate) fn error_meaning_by_origin(sqlstate: &str, source_file: Option<&str>) -> ErrorMeaning {
-    match (sqlstate, source_file) {
-        ("58P01" | "55000", Some("dsm_impl.c" | "dsm.c" | "dsa.c")) => ErrorMeaning::Failing,
-        ("58P01", Some("relmapper.c" | "md.c")) => ErrorMeaning::Failing,
-        _ => error_meaning(sqlstate),
-    }
-}
-
 /// The database to try when the server fails in this one. initdb creates both.
-#[must_use]
 pub fn other_database(database: &str) -> &'static str {
     if database == "template1" { "postgres" } else { "template1" }
 }
@@ -256,7 +246,6 @@ pub enum Diagnosis {
 }
 
 /// Combines the failure with the status line of `postmaster.pid`.
-#[must_use]
 pub fn diagnose(attempt: Attempt, status: PostmasterStatus) -> Diagnosis {
     match attempt {
         Attempt::NotNow | Attempt::NotListening | Attempt::Broken if status == PostmasterStatus::Stopping => {
@@ -270,14 +259,9 @@ pub fn diagnose(attempt: Attempt, status: PostmasterStatus) -> Diagnosis {
     }
 }
 
-/// The number of the first line that allows replication from other hosts, unless an earlier one rejects any.
-#[must_use]
-pub fn lets_itself_in(text: &str) -> Option<usize> {
-    line_admitting_itself(&file::rules(text), None, None)
-}
-
-/// The same, as far as the replication role and this node's names and addresses are known.
-pub(crate) fn line_admitting_itself(rules: &[Rule], role: Option<&str>, own: Option<&[String]>) -> Option<usize> {
+/// The number of the first line that lets this node stream from itself, unless an earlier one rejects that. The
+/// replication role and this node's names and addresses count as far as they are known.
+pub fn line_admitting_itself(rules: &[Rule], role: Option<&str>, own: Option<&[String]>) -> Option<usize> {
     let may_be_own = |clients: &Clients| match clients {
         Clients::Network(ip, _) if ip.is_loopback() => false,
         Clients::Named(name) if name == "localhost" => false,
@@ -293,28 +277,6 @@ pub(crate) fn line_admitting_itself(rules: &[Rule], role: Option<&str>, own: Opt
     };
     let deciding = ["hostssl", "hostnossl"].map(|other| rules.iter().filter(applies).find(|rule| rule.kind != other));
     deciding.into_iter().flatten().filter(|rule| rule.method != "reject").map(|rule| rule.line).min()
-}
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub mod address {
-    pub use super::{Place, places};
-}
-#[doc(hidden)]
-pub mod passfile {
-    pub use super::{PassfileKey as Wanted, password};
-}
-#[doc(hidden)]
-pub mod refusal {
-    pub use super::{ErrorMeaning as Meaning, error_meaning as meaning, other_database};
-}
-#[doc(hidden)]
-pub mod unanswered {
-    pub use super::{Attempt, Diagnosis, diagnose};
-}
-#[doc(hidden)]
-pub mod hba {
-    pub use super::lets_itself_in;
 }
 
 #[cfg(test)]
@@ -435,10 +397,10 @@ mod tests {
             ("00000", ErrorMeaning::LoginRefused),
         ] {
             for code in codes.split(' ') {
-                assert_eq!(error_meaning(code), expected, "{code}");
+                assert_eq!(error_meaning(code, None), expected, "{code}");
             }
         }
-        assert_eq!(error_meaning(""), ErrorMeaning::LoginRefused);
+        assert_eq!(error_meaning("", None), ErrorMeaning::LoginRefused);
     }
 
     #[test]
@@ -472,7 +434,7 @@ mod tests {
             ("host replication all 10.0.1.0/24 md5", "samehost reject", None),
             ("host replication all 10.0.0.1/32 reject", "all md5", None),
         ] {
-            let rules = file::rules(&format!("{first}\nhost replication all {second}"));
+            let rules = crate::types::hba::rules(&format!("{first}\nhost replication all {second}"));
             assert_eq!(line_admitting_itself(&rules, None, Some(&["10.0.0.1".to_owned()])), expected, "{first}");
         }
     }
@@ -493,7 +455,7 @@ mod tests {
             // `all` does not match replication (documentation, "The pg_hba.conf File").
             ("host all all all md5\nhost \"replication\" all all md5\nhost replication all".to_owned(), None),
         ] {
-            assert_eq!(lets_itself_in(&text), expected, "{text}");
+            assert_eq!(line_admitting_itself(&crate::types::hba::rules(&text), None, None), expected, "{text}");
         }
     }
 }

@@ -10,31 +10,31 @@ use super::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaints};
 use crate::types::{Conninfo, NodeName, StandbyNames, excerpt};
 
 const LISTEN_ADDRESSES: &str = "listen_addresses";
-pub(crate) const PORT: &str = "port";
-pub(crate) const LIBRARIES: &str = "shared_preload_libraries";
-pub(crate) const LIBRARY_PATH: &str = "dynamic_library_path";
-pub(crate) const SOCKET_DIRECTORIES: &str = "unix_socket_directories";
+pub const PORT: &str = "port";
+pub const LIBRARIES: &str = "shared_preload_libraries";
+pub const LIBRARY_PATH: &str = "dynamic_library_path";
+pub const SOCKET_DIRECTORIES: &str = "unix_socket_directories";
 
 /// What is worth telling about one node's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct NextStart {
+pub struct NextStart {
     /// Why the server would not start, or could not take part in the cluster, with the cure.
-    pub(crate) mistake: Option<String>,
+    pub mistake: Option<String>,
     /// If the server ignores every reload for that mistake: the `synchronous_standby_names` that it is left with.
-    pub(crate) stuck_with: Option<StandbyNames>,
+    pub stuck_with: Option<StandbyNames>,
     /// `listen_addresses`, unless it has `*`. Whether that will do depends on the virtual addresses.
-    pub(crate) listens_on: Option<String>,
+    pub listens_on: Option<String>,
     /// The host in `primary_conninfo`, which may be empty. `None` unless the files could be examined.
-    pub(crate) upstream: Option<String>,
+    pub upstream: Option<String>,
     /// The running server's port, if it is not that of the parameter `pgport`.
-    pub(crate) port: Option<u16>,
+    pub port: Option<u16>,
     /// The other nodes whose replication `pg_hba.conf` does not admit, going by the addresses of their names.
-    pub(crate) shuts_out: Vec<NodeName>,
+    pub shuts_out: Vec<NodeName>,
 }
 
 /// Why a server is not restarted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Harm {
+pub enum Harm {
     #[error("{node} would not start again: {why}")]
     Mistake { node: NodeName, why: String },
     #[error(
@@ -44,14 +44,14 @@ pub(crate) enum Harm {
 }
 
 /// The settings that are examined.
-pub(crate) fn names() -> Vec<&'static str> {
+pub fn names() -> Vec<&'static str> {
     [&NEEDED_TO_START[..], &NEEDED_TO_SERVE, &[LISTEN_ADDRESSES, PORT, LIBRARIES, SOCKET_DIRECTORIES]].concat()
 }
 
 impl NextStart {
     /// Judges the configured settings. `name` is the one under which the node streams, and `ports` are that of the
     /// parameter and, if it has another, the running server's.
-    pub(crate) fn of(configured: &Settings, name: &NodeName, ports: &[String]) -> Self {
+    pub fn of(configured: &Settings, name: &NodeName, ports: &[String]) -> Self {
         let other_port = configured.get(PORT).filter(|port| !ports.contains(port)).map(|port| {
             format!("port is {port}, where neither clients nor standbys look for it; set it to {}", ports.join(" or "))
         });
@@ -68,7 +68,7 @@ impl NextStart {
     }
 
     /// What a restart would make worse. `running` is the server's present `listen_addresses`.
-    pub(crate) fn harm(
+    pub fn harm(
         &self,
         node: &NodeName,
         running: Option<&str>,

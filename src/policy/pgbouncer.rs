@@ -23,16 +23,16 @@ use crate::policy::address::Part;
 use crate::types::{excerpt, joined, span};
 
 /// How long transactions get to end. The other clients are waiting meanwhile.
-pub(crate) const DRAIN: Duration = Duration::from_secs(5);
+pub const DRAIN: Duration = Duration::from_secs(5);
 
 /// No command ends the wait after a failed login without dropping clients, so `server_login_retry` is lowered to this.
-pub(crate) const QUICK_RETRY: Duration = Duration::from_millis(125);
+pub const QUICK_RETRY: Duration = Duration::from_millis(125);
 
 const NO_ADDRESS: &str = "the parameter pgbouncer needs a virtual address that runs with the primary, and there is \
     none; add one, or remove the parameter";
 
 /// Why no database can be told to be this cluster's, if these parts follow the primary and no IP address runs.
-pub(crate) fn no_address(parts: &[Part]) -> String {
+pub fn no_address(parts: &[Part]) -> String {
     match parts.first() {
         Some(part) if part.kind.is_of_cloud() && parts.iter().all(|it| it.host.is_none()) => format!(
             "the parameter pgbouncer needs the IP address that clients use, and {} names none; group it with an \
@@ -45,55 +45,55 @@ pub(crate) fn no_address(parts: &[Part]) -> String {
 
 /// What one PgBouncer's console shows.
 #[derive(Clone, Debug)]
-pub(crate) struct Pooler {
-    pub(crate) endpoint: Endpoint,
+pub struct Pooler {
+    pub endpoint: Endpoint,
     /// What its host resolves to.
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) access: Access,
-    pub(crate) settings: BTreeMap<String, String>,
-    pub(crate) databases: Vec<Database>,
+    pub addresses: Vec<IpAddr>,
+    pub access: Access,
+    pub settings: BTreeMap<String, String>,
+    pub databases: Vec<Database>,
 }
 
 /// Whether `PAUSE` would be accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub enum Access {
     Granted,
     NotAdmin,
     PausedAlready,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Database {
-    pub(crate) name: String,
+pub struct Database {
+    pub name: String,
     /// The virtual address that it leads to, by rule 1.
-    pub(crate) leads_to: Option<IpAddr>,
-    pub(crate) is_paused: bool,
+    pub leads_to: Option<IpAddr>,
+    pub is_paused: bool,
     /// It refuses new clients.
-    pub(crate) is_disabled: bool,
+    pub is_disabled: bool,
     /// Whether all its pools use session pooling, or else would.
-    pub(crate) pools_sessions: bool,
-    pub(crate) clients: Vec<Client>,
+    pub pools_sessions: bool,
+    pub clients: Vec<Client>,
     /// The server process of each connection that has logged in.
-    pub(crate) backends: BTreeSet<u32>,
+    pub backends: BTreeSet<u32>,
     /// Whether a connection to the server is being made.
-    pub(crate) is_logging_in: bool,
+    pub is_logging_in: bool,
     /// Its own, or else PgBouncer's.
-    pub(crate) min_pool_size: u32,
+    pub min_pool_size: u32,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Client {
-    pub(crate) user: String,
-    pub(crate) application: String,
-    pub(crate) from: String,
+pub struct Client {
+    pub user: String,
+    pub application: String,
+    pub from: String,
     /// The address that it has connected to.
-    pub(crate) to: Option<IpAddr>,
+    pub to: Option<IpAddr>,
     /// The server process that it occupies.
-    pub(crate) backend: Option<u32>,
-    pub(crate) has_session: bool,
+    pub backend: Option<u32>,
+    pub has_session: bool,
     /// It keeps its server connection whatever the pool's mode.
-    pub(crate) is_replication: bool,
-    pub(crate) since_request: Duration,
+    pub is_replication: bool,
+    pub since_request: Duration,
 }
 
 impl fmt::Display for Client {
@@ -105,10 +105,10 @@ impl fmt::Display for Client {
 
 /// What is paused in one PgBouncer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Target {
-    pub(crate) endpoint: Endpoint,
+pub struct Target {
+    pub endpoint: Endpoint,
     /// Empty for the whole process.
-    pub(crate) databases: Vec<String>,
+    pub databases: Vec<String>,
 }
 
 impl fmt::Display for Target {
@@ -122,25 +122,25 @@ impl fmt::Display for Target {
 
 /// A pause, with all that another process needs to end it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Pause {
+pub struct Pause {
     /// Tells it from any other.
-    pub(crate) id: u64,
+    pub id: u64,
     /// When the primary's server had started, if that is known. The clients wait for another.
-    pub(crate) server: Option<u64>,
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) targets: Vec<Target>,
+    pub server: Option<u64>,
+    pub addresses: Vec<IpAddr>,
+    pub targets: Vec<Target>,
 }
 
 impl Pooler {
-    pub(crate) fn setting(&self, name: &str) -> &str {
+    pub fn setting(&self, name: &str) -> &str {
         self.settings.get(name).map_or("", String::as_str)
     }
 
-    pub(crate) fn seconds(&self, name: &str) -> Duration {
+    pub fn seconds(&self, name: &str) -> Duration {
         self.setting(name).parse().ok().and_then(|it| Duration::try_from_secs_f64(it).ok()).unwrap_or_default()
     }
 
-    pub(crate) fn ours(&self) -> impl Iterator<Item = &Database> {
+    pub fn ours(&self) -> impl Iterator<Item = &Database> {
         self.databases.iter().filter(|database| database.leads_to.is_some())
     }
 
@@ -152,12 +152,12 @@ impl Pooler {
     }
 
     /// The one that can be changed at the console.
-    pub(crate) fn min_pool_size(&self) -> u32 {
+    pub fn min_pool_size(&self) -> u32 {
         self.setting("min_pool_size").parse().unwrap_or(0)
     }
 
     /// Rule 5, once PgBouncer's own `min_pool_size` is 0.
-    pub(crate) fn readiness(&self, target: &Target) -> Readiness {
+    pub fn readiness(&self, target: &Target) -> Readiness {
         let is_whole = target.databases.is_empty();
         let mut paused = self.databases.iter().filter(|it| is_whole || target.databases.contains(&it.name));
         match paused.clone().find(|it| !is_whole && it.min_pool_size > 0) {
@@ -168,7 +168,7 @@ impl Pooler {
     }
 
     /// Rule 2. `None` if somebody else has paused all that matters.
-    pub(crate) fn target(&self) -> Option<Target> {
+    pub fn target(&self) -> Option<Target> {
         let is_whole = self.is_paused_whole();
         let databases: Vec<_> = self.ours().filter(|it| !is_whole && !it.is_paused).map(|it| it.name.clone()).collect();
         (is_whole || !databases.is_empty()).then(|| Target { endpoint: self.endpoint.clone(), databases })
@@ -181,7 +181,7 @@ impl Pooler {
     }
 
     /// Rule 3, for what does not pass by itself. `all` includes this one.
-    pub(crate) fn objection(&self, all: &[Pooler], moving: &[IpAddr]) -> Option<String> {
+    pub fn objection(&self, all: &[Pooler], moving: &[IpAddr]) -> Option<String> {
         let uses_moving = |(_, client): &(&str, &Client)| client.to.is_some_and(|to| moving.contains(&to));
         let why = if self.access == Access::NotAdmin {
             "does not let pgbouncer_user pause it; add that user to admin_users".to_owned()
@@ -227,7 +227,7 @@ impl Pooler {
     }
 
     /// Names the oldest transaction whose last statement was sent at least so long ago.
-    pub(crate) fn long_transaction(&self, least: Duration) -> Option<String> {
+    pub fn long_transaction(&self, least: Duration) -> Option<String> {
         let open = self.held_clients().filter(|(_, it)| it.backend.is_some() && it.since_request >= least);
         let (database, client) = open.max_by_key(|(_, client)| client.since_request)?;
         Some(format!(
@@ -241,7 +241,7 @@ impl Pooler {
 
 /// Whether a pause may begin now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Readiness {
+pub enum Readiness {
     Ready,
     LoggingIn,
     /// This database has a `min_pool_size` that looked like PgBouncer's.
@@ -250,7 +250,7 @@ pub(crate) enum Readiness {
 
 /// What a virtual address does with a TCP connection to `pgport`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Handshake {
+pub enum Handshake {
     Accepted,
     /// A node has the address, but no server.
     Refused,
@@ -260,7 +260,7 @@ pub(crate) enum Handshake {
 
 /// Whether the virtual address can be where the awaited server will run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Whereabouts {
+pub enum Whereabouts {
     /// It has yet to leave the old primary's node.
     OldNode,
     /// It has been seen to go, or the primary restarts in place.
@@ -268,7 +268,7 @@ pub(crate) enum Whereabouts {
 }
 
 impl Whereabouts {
-    pub(crate) fn after(self, handshake: Handshake) -> Self {
+    pub fn after(self, handshake: Handshake) -> Self {
         match handshake {
             Handshake::Unanswered => Whereabouts::Anywhere,
             Handshake::Accepted | Handshake::Refused => self,
@@ -280,20 +280,20 @@ impl Whereabouts {
 const ASK_ANYWAY: Duration = Duration::from_millis(500);
 
 /// Rule 6.
-pub(crate) fn is_time_to_ask(address: Whereabouts, handshake: Handshake, since_asked: Duration) -> bool {
+pub fn is_time_to_ask(address: Whereabouts, handshake: Handshake, since_asked: Duration) -> bool {
     (address == Whereabouts::Anywhere && handshake == Handshake::Accepted) || since_asked >= ASK_ANYWAY
 }
 
 /// What a database needs after a promotion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Repair {
+pub enum Repair {
     Reconnect,
     Kill,
 }
 
 impl Database {
     /// Rule 4. `KILL` pauses, and the `RESUME` after it would end somebody else's pause.
-    pub(crate) fn repair(&self, dead: &BTreeSet<u32>) -> Option<Repair> {
+    pub fn repair(&self, dead: &BTreeSet<u32>) -> Option<Repair> {
         let hangs = self.clients.iter().filter_map(|client| client.backend).any(|pid| dead.contains(&pid));
         match (self.is_paused, hangs) {
             (true, _) => None,

@@ -22,36 +22,36 @@ use crate::types::NodeName;
 
 /// A server that a node cannot connect to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Unreached {
-    pub(crate) node: NodeName,
+pub struct Unreached {
+    pub node: NodeName,
     /// The standby that tells this had no stream. Once it has one, this is out of date.
-    pub(crate) is_cut_off: bool,
+    pub is_cut_off: bool,
     /// Only the host in `primary_conninfo` fails. The node's own address may be on another network.
-    pub(crate) has_other_route: bool,
+    pub has_other_route: bool,
 }
 
 /// What each node has published.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reachability(pub(crate) BTreeMap<NodeName, Vec<Unreached>>);
+pub struct Reachability(pub BTreeMap<NodeName, Vec<Unreached>>);
 
 impl Reachability {
-    pub(crate) fn failure(&self, from: &NodeName, to: &NodeName) -> Option<&Unreached> {
+    pub fn failure(&self, from: &NodeName, to: &NodeName) -> Option<&Unreached> {
         self.0.get(from)?.iter().find(|it| it.node == *to)
     }
 
-    pub(crate) fn has_no_route(&self, from: &NodeName, to: &NodeName) -> bool {
+    pub fn has_no_route(&self, from: &NodeName, to: &NodeName) -> bool {
         self.failure(from, to).is_some_and(|it| !it.has_other_route)
     }
 
     /// The verdict, or a refusal if it counts on a fetch that cannot succeed.
-    pub(crate) fn applied_to(&self, verdict: Verdict, candidate: &NodeName) -> Verdict {
+    pub fn applied_to(&self, verdict: Verdict, candidate: &NodeName) -> Verdict {
         let cannot_fetch = matches!(&verdict, Verdict::CatchUp { from, .. } if self.has_no_route(candidate, from));
         if cannot_fetch { without_fetch(verdict) } else { verdict }
     }
 }
 
 /// The refusal in place of a fetch from a node that the candidate cannot reach.
-pub(crate) fn without_fetch(verdict: Verdict) -> Verdict {
+pub fn without_fetch(verdict: Verdict) -> Verdict {
     let Verdict::CatchUp { from, theirs, ours, .. } = verdict else { return verdict };
     Verdict::Hidden { node: from, theirs, why: UNREACHED.to_owned(), ours }
 }

@@ -26,7 +26,7 @@ const INTERRUPTIONS: u32 = 3;
 
 /// What the standby does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub struct Seen {
     /// The timeline that it streams.
     pub streams: Option<Timeline>,
     /// The end of the received WAL.
@@ -37,7 +37,7 @@ pub(crate) struct Seen {
 
 /// What to do once the address accepts connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Done,
     Wait,
     Reconnect,
@@ -45,7 +45,7 @@ pub(crate) enum Step {
 
 /// Decides after so many `attempts`, when nothing has changed for the time `idle`. Only the `new` timeline shows success:
 /// the former primary may still have the address. `login` is the longest time that an attempt has taken to stream.
-pub(crate) fn next(
+pub fn next(
     seen: Seen,
     new: Timeline,
     attempts: u32,
@@ -69,7 +69,7 @@ pub(crate) fn next(
 }
 
 /// The upstream's host and port, if it has one TCP address. libpq tries a list in turn, which must not be interrupted.
-pub(crate) fn only_address(conninfo: &Conninfo) -> Option<(&str, u16)> {
+pub fn only_address(conninfo: &Conninfo) -> Option<(&str, u16)> {
     let given = |key| conninfo.get(key).filter(|value| !value.is_empty());
     let host =
         given("hostaddr").or(given("host")).filter(|host| !host.contains(',') && !host.starts_with(['/', '@']))?;

@@ -31,7 +31,7 @@ pub const LOOKS: u32 = 6;
 
 /// When the question is asked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Occasion {
+pub enum Occasion {
     #[default]
     Monitor,
     /// A monitor during the recovery that follows a rewind or clone.
@@ -45,7 +45,7 @@ pub(crate) enum Occasion {
 
 /// How the standby's WAL relates to the primary's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Comparison {
+pub enum Comparison {
     /// It is made only when the stream is lost, because it reads WAL and asks the cluster.
     #[default]
     NotMade,
@@ -56,7 +56,7 @@ pub(crate) enum Comparison {
 
 /// What is known of a standby that does not follow. Whatever could not be found out has its default.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Facts<'a> {
+pub struct Facts<'a> {
     pub occasion: Occasion,
     /// The primary's timeline.
     pub primary: Option<Timeline>,
@@ -82,7 +82,7 @@ pub(crate) struct Facts<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Remedy {
+pub enum Remedy {
     Nothing,
     /// A restart is due, but would not cure a disk that hangs.
     AwaitDisk,
@@ -94,7 +94,7 @@ pub(crate) enum Remedy {
 
 /// Why a standby is restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub enum Cause {
     MissingCheckpoint { own: Timeline },
     TornRecord,
     Stalled,
@@ -105,12 +105,12 @@ pub(crate) enum Cause {
 
 impl Cause {
     /// Whether the restart is pointless unless Pacemaker confirms the primary. Without one, the election needs the server.
-    pub(crate) fn needs_primary(self) -> bool {
+    pub fn needs_primary(self) -> bool {
         !matches!(self, Cause::MissingCheckpoint { .. })
     }
 }
 
-pub(crate) fn decide(facts: &Facts) -> Remedy {
+pub fn decide(facts: &Facts) -> Remedy {
     if let Some(own) = facts.misses_checkpoint_of {
         return Remedy::Restart(Cause::MissingCheckpoint { own });
     }
@@ -162,7 +162,6 @@ fn overrides_to_drop(facts: &Facts, primary: Timeline) -> Option<Override> {
 
 /// Whether a restart drops these overrides, given the `primary`'s timeline. `waited` is the age of a server that needs
 /// its archive.
-#[must_use]
 pub fn drops_overrides(overrides: Override, primary: Timeline, waited: Option<Duration>, start_opts: &str) -> bool {
     overrides.is_over(primary, waited) && start_option(start_opts, "recovery_target_timeline").is_none()
 }

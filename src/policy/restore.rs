@@ -12,7 +12,7 @@ use crate::types::{History, Lsn, Moment, Position, Timeline, Vote, for_shell};
 /// Where recovery stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Target {
+pub enum Target {
     Time(String),
     Lsn(String),
     Name(String),
@@ -22,7 +22,7 @@ pub(crate) enum Target {
 
 impl Target {
     /// As an argument of `postgres -c`.
-    pub(crate) fn setting(&self) -> String {
+    pub fn setting(&self) -> String {
         match self {
             Target::Time(time) => format!("recovery_target_time={time}"),
             Target::Lsn(lsn) => format!("recovery_target_lsn={lsn}"),
@@ -33,7 +33,7 @@ impl Target {
 
     /// The options of a server that pauses there. Nothing leaves it, also once it is promoted: it has no TCP port and
     /// archives nothing. Its log is in English, and in the agent's file: only that tells where an archive has ended.
-    pub(crate) fn options(&self, timeline: Option<u32>, major: u32) -> Vec<String> {
+    pub fn options(&self, timeline: Option<u32>, major: u32) -> Vec<String> {
         let timeline = timeline.map_or("latest".to_owned(), |timeline| timeline.to_string());
         let own = [self.setting(), format!("recovery_target_timeline={timeline}")];
         let fixed = [
@@ -69,10 +69,10 @@ impl fmt::Display for Target {
 
 /// The variable that tells the administrator's command along which timeline the backup will be recovered. A new
 /// placeholder would change the meaning of commands that have a `%` of their own.
-pub(crate) const TIMELINE_VARIABLE: &str = "PGBATON_TIMELINE";
+pub const TIMELINE_VARIABLE: &str = "PGBATON_TIMELINE";
 
 /// The time by which a backup for this target must have ended.
-pub(crate) fn backup_time(target: Option<&Target>, now: Duration) -> String {
+pub fn backup_time(target: Option<&Target>, now: Duration) -> String {
     match target {
         Some(Target::Time(time)) => time.clone(),
         // The clock of the backup's host may be ahead.
@@ -82,7 +82,7 @@ pub(crate) fn backup_time(target: Option<&Target>, now: Duration) -> String {
 
 /// The administrator's command for this staging directory: `%p` is its path, `%s` its name, `%t` the time by which the
 /// backup must have ended, and `%%` a percent sign.
-pub(crate) fn expanded(command: &str, copy: &Path, time: &str) -> String {
+pub fn expanded(command: &str, copy: &Path, time: &str) -> String {
     let (mut text, mut characters) = (String::new(), command.chars().peekable());
     while let Some(character) = characters.next() {
         match characters.next_if(|next| character == '%' && "pst%".contains(*next)) {
@@ -97,7 +97,7 @@ pub(crate) fn expanded(command: &str, copy: &Path, time: &str) -> String {
 
 /// A restored `postgresql.auto.conf` without what a backup program has added for its own recovery: a target, and the
 /// staging directory in `restore_command`.
-pub(crate) fn without_recovery(settings: &str, copy: &Path, data: &Path) -> String {
+pub fn without_recovery(settings: &str, copy: &Path, data: &Path) -> String {
     // From 3.13 on Barman may write the whole path.
     let of_barman = [" barman_wal".to_owned(), "'barman_wal".to_owned(), format!("{}/barman_wal", copy.display())];
     let is_added =
@@ -109,7 +109,7 @@ pub(crate) fn without_recovery(settings: &str, copy: &Path, data: &Path) -> Stri
 
 /// A configuration file with the `archive_command` that `barman recover` has turned into a comment, and replaced by one
 /// that always fails.
-pub(crate) fn with_archive_command(settings: &str) -> String {
+pub fn with_archive_command(settings: &str) -> String {
     let (mut text, mut lines) = (String::new(), settings.split_inclusive('\n').peekable());
     while let Some(line) = lines.next() {
         match line.strip_prefix("#BARMAN#") {
@@ -123,7 +123,7 @@ pub(crate) fn with_archive_command(settings: &str) -> String {
 /// `restore_command`, made to fall back on the old data's `pg_wal`, which has what was not archived yet. Only the target
 /// timeline's files are taken from there: those of an earlier one may go on beyond its fork. A status above 125 aborts
 /// the recovery, and still has to.
-pub(crate) fn with_old_wal(command: &str, wal: &Path, timeline: Timeline) -> String {
+pub fn with_old_wal(command: &str, wal: &Path, timeline: Timeline) -> String {
     let wal = for_shell(&wal.to_string_lossy()).replace('%', "%%");
     format!(
         "(\n{command}\n); status=$?; case $status:%f in 0:*) ;; 12[6-9]:* | 1[3-9]?:* | 2??:*) exit $status ;; \
@@ -134,7 +134,7 @@ pub(crate) fn with_old_wal(command: &str, wal: &Path, timeline: Timeline) -> Str
 
 /// How far the cluster is known to have written on this timeline, if a recovery to the end of the archive has stopped well
 /// before that. A shutdown's own checkpoint is never archived.
-pub(crate) fn missed_end(durable: &Durable, timeline: Timeline, reached: Lsn) -> Option<Lsn> {
+pub fn missed_end(durable: &Durable, timeline: Timeline, reached: Lsn) -> Option<Lsn> {
     const PAGE: u64 = 8192;
     let ends = durable.final_positions.iter().filter(|(_, at, _)| at.timeline == timeline).map(|(_, at, _)| at.end);
     let last = durable.record.as_ref().map(|record| record.history.last()).filter(|last| last.timeline == timeline);
@@ -142,12 +142,12 @@ pub(crate) fn missed_end(durable: &Durable, timeline: Timeline, reached: Lsn) ->
 }
 
 /// Whether recovery along this history can begin at a backup's start.
-pub(crate) fn is_on_history(history: &History, (timeline, start): (Timeline, Lsn)) -> bool {
+pub fn is_on_history(history: &History, (timeline, start): (Timeline, Lsn)) -> bool {
     history.last().timeline == timeline || history.goes_beyond(timeline, start)
 }
 
 /// Why a command cannot make a usable copy. Without `%p` or `%s` it would write outside the staging directories.
-pub(crate) fn unusable(command: &str, has_tablespaces: bool, lacks_archive: bool) -> Option<&'static str> {
+pub fn unusable(command: &str, has_tablespaces: bool, lacks_archive: bool) -> Option<&'static str> {
     let has = |mark| command.split("%%").any(|part| part.contains(mark));
     match () {
         () if !has("%p") => Some("the command lacks %p, the directory to restore into; add it"),
@@ -160,19 +160,19 @@ pub(crate) fn unusable(command: &str, has_tablespaces: bool, lacks_archive: bool
 }
 
 /// A value of a `backup_label`.
-pub(crate) fn in_label<'a>(label: &'a str, key: &str) -> Option<&'a str> {
+pub fn in_label<'a>(label: &'a str, key: &str) -> Option<&'a str> {
     label.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(": "))
 }
 
 /// Where a backup begins. Its control file does not tell: it is copied later, and some programs alter it.
-pub(crate) fn start_of(label: &str) -> Option<(Timeline, Lsn)> {
+pub fn start_of(label: &str) -> Option<(Timeline, Lsn)> {
     let (start, file) = in_label(label, "START WAL LOCATION")?.split_once(" (file ")?;
     Some((Timeline(u32::from_str_radix(file.get(..8)?, 16).ok()?), start.parse().ok()?))
 }
 
 /// The vote of a restored node that the record of synchronous commits counts on. `needed` is where a primary was after
 /// the restore, if one was seen; all that the node has ever confirmed lies before that.
-pub(crate) fn vote_of_restored(vote: Vote, needed: Option<Position>) -> Vote {
+pub fn vote_of_restored(vote: Vote, needed: Option<Position>) -> Vote {
     let Some(until) = vote.reach().map(|reach| reach.position) else { return vote };
     match needed.is_some_and(|needed| until >= needed) {
         true => vote,

@@ -12,7 +12,7 @@
 //! Single words are hidden too: the secrets that are known, the rest of a URI, and MD5 digests, from which a password
 //! could be guessed. Unlike in the debug log, a mere mention hides nothing: `token timed out` is what a reader looks for.
 
-pub(crate) use crate::secret_names::HIDDEN;
+pub use crate::secret_names::HIDDEN;
 use crate::secret_names::{COMMAND, WORDS};
 
 /// Endings of names that only look like those of secrets.
@@ -50,23 +50,23 @@ const PLAIN_ENDINGS: [&str; 10] = [
 ];
 
 /// Whether a parameter, option or variable of this name holds a secret.
-pub(crate) fn is_secret(name: &str) -> bool {
+pub fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     WORDS.iter().any(|it| name.contains(it)) && !HARMLESS.iter().any(|it| name.ends_with(it))
 }
 
 /// Whether it holds a shell command.
-pub(crate) fn is_command(name: &str) -> bool {
+pub fn is_command(name: &str) -> bool {
     name.to_ascii_lowercase().ends_with(COMMAND)
 }
 
 /// The secrets that are known, as from the CIB and a password file.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Secrets(Vec<String>);
+pub struct Secrets(Vec<String>);
 
 impl Secrets {
     /// A short value would match other words, and so give itself away.
-    pub(crate) fn add(&mut self, name: &str, value: &str) {
+    pub fn add(&mut self, name: &str, value: &str) {
         if value.len() >= if is_secret(name) { 6 } else { 12 } {
             self.0.push(value.to_owned());
             self.0.sort_by_key(|it| std::cmp::Reverse(it.len()));
@@ -74,12 +74,12 @@ impl Secrets {
     }
 
     /// For a value that is public after all, such as a node's name.
-    pub(crate) fn forget(&mut self, value: &str) {
+    pub fn forget(&mut self, value: &str) {
         self.0.retain(|it| it != value);
     }
 
     /// Adds those of a `.pgpass`.
-    pub(crate) fn add_password_file(&mut self, text: &str) {
+    pub fn add_password_file(&mut self, text: &str) {
         for line in text.lines().filter(|line| !line.starts_with('#')) {
             let line = line.replace("\\\\", "\0").replace("\\:", "\x01");
             let fields: Vec<_> = line.split(':').collect();
@@ -91,7 +91,7 @@ impl Secrets {
     }
 
     /// One message of a log, which may have several lines, or one value.
-    pub(crate) fn hide(&self, message: &str) -> String {
+    pub fn hide(&self, message: &str) -> String {
         let mut shown = match danger_in(message) {
             Some(at) => format!("{} {HIDDEN}", message[..at].trim_end()),
             None => message.to_owned(),
@@ -107,7 +107,7 @@ impl Secrets {
     }
 
     /// A program's output, in which an indented line continues the one before.
-    pub(crate) fn hide_in_output(&self, text: &str) -> String {
+    pub fn hide_in_output(&self, text: &str) -> String {
         let lines: Vec<_> = text.lines().collect();
         lines.chunk_by(|_, next| next.starts_with([' ', '\t'])).map(|it| self.hide(&it.join("\n")) + "\n").collect()
     }

@@ -35,19 +35,16 @@ pub const RECOVERY_TARGETS: [&str; 5] =
     ["recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"];
 
 /// The options of a server that recovers to the end of the WAL.
-#[must_use]
 pub fn without_targets() -> Vec<String> {
     RECOVERY_TARGETS.iter().flat_map(|name| ["-c".to_owned(), format!("{name}=")]).collect()
 }
 
 /// Whether a server's command line clears all recovery targets.
-#[must_use]
 pub fn is_without_targets(arguments: &[String]) -> bool {
     RECOVERY_TARGETS.iter().all(|name| arguments.iter().any(|argument| argument.strip_prefix(name) == Some("=")))
 }
 
 /// The target that is set, if there is one, with its value. PostgreSQL allows for one only.
-#[must_use]
 pub fn recovery_target(settings: &Settings) -> Option<String> {
     let set = RECOVERY_TARGETS.iter().filter_map(|name| settings.get_key_value(*name));
     let mut set = set.filter(|(_, value)| !value.is_empty());
@@ -59,7 +56,6 @@ pub const OLDEST_VERSION: u32 = 12;
 
 /// The complaints, each one a line with the value and the cure. A setting that is not in the map was not
 /// asked for.
-#[must_use]
 pub fn complaints(settings: &Settings, node: &NodeName) -> Vec<String> {
     let get = |name: &str| settings.get(name).map(String::as_str);
     let mut complaints = Vec::new();
@@ -127,13 +123,13 @@ fn shown(value: &str) -> String {
 }
 
 /// Whether this `listen_addresses` has only loopback addresses. An empty value deliberately means the socket only.
-pub(crate) fn is_local(addresses: &str) -> bool {
+pub fn is_local(addresses: &str) -> bool {
     !addresses.is_empty()
         && addresses.split(',').all(|address| ["localhost", "127.0.0.1", "::1"].contains(&address.trim()))
 }
 
 /// The complaint about a data directory of an unsupported PostgreSQL version.
-pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String> {
+pub fn complaint_of_version(data: &Path, version: &str) -> Option<String> {
     let major = version.split('.').next().and_then(|major| major.parse::<u32>().ok());
     let supported = major.is_some_and(|major| major >= OLDEST_VERSION);
     let version: String = version.chars().take(20).flat_map(char::escape_default).collect();
@@ -142,7 +138,6 @@ pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String>
 }
 
 /// What is wrong with the clone's meta attributes, as far as Pacemaker has passed them.
-#[must_use]
 pub fn complaints_of_clone(promotable: bool, notify: Option<bool>, promoted_max: Option<u32>) -> Vec<String> {
     let silent = (promotable && notify == Some(false)).then(|| {
         "the clone has notify=false, and without notifications no election can be held; set the meta attribute notify=true".to_owned()
@@ -156,7 +151,6 @@ pub fn complaints_of_clone(promotable: bool, notify: Option<bool>, promoted_max:
 }
 
 /// The advice on a symmetrical order constraint that starts something after the promotion.
-#[must_use]
 pub fn advice_on_order(order: &str) -> String {
     format!(
         "the order constraint {order} is symmetrical: demotion and recovery of the primary wait until the dependent \

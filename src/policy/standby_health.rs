@@ -24,7 +24,7 @@ use crate::types::{History, Lsn, Position, Timeline};
 
 /// How the timeline that a standby receives relates to the primary's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Course {
+pub enum Course {
     /// It is the primary's, as far as is known.
     #[default]
     Same,
@@ -36,7 +36,7 @@ pub(crate) enum Course {
 
 impl Course {
     /// `at` has the timeline that is received, and the end of replay.
-    pub(crate) fn of(at: Position, primary: &History) -> Self {
+    pub fn of(at: Position, primary: &History) -> Self {
         if at.timeline == primary.last().timeline {
             Course::Same
         } else if primary.has(at.timeline) && primary.timeline_at(Lsn(at.end.0.saturating_add(1))) <= at.timeline {
@@ -48,14 +48,14 @@ impl Course {
 }
 
 /// The timeline of the `primary`'s history that begins exactly at the `end` of a standby's WAL, whose history is `ours`.
-pub(crate) fn timeline_after(ours: &History, end: Lsn, primary: &History) -> Option<Timeline> {
+pub fn timeline_after(ours: &History, end: Lsn, primary: &History) -> Option<Timeline> {
     let next = primary.stretches().strip_prefix(ours.stretches())?.first()?;
     (next.begin == end).then_some(next.timeline)
 }
 
 /// What keeps the startup process from replaying WAL that it has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Hold {
+pub enum Hold {
     Delay,
     /// By hand, or at a recovery target.
     Pause,
@@ -65,7 +65,7 @@ pub(crate) enum Hold {
 
 /// What is known of a standby.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Facts {
+pub struct Facts {
     pub course: Course,
     pub hold: Option<Hold>,
     /// How long it has lacked WAL without advancing; `None` if it lacks none.
@@ -73,7 +73,7 @@ pub(crate) struct Facts {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Health {
+pub enum Health {
     CaughtUp,
     Advancing,
     HeldBack,
@@ -82,19 +82,19 @@ pub(crate) enum Health {
 
 /// Why a standby gets no closer to its primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stall {
+pub enum Stall {
     LowerSettings,
     Timeline,
     Idle(Duration),
 }
 
 impl Health {
-    pub(crate) fn is_stalled(self) -> bool {
+    pub fn is_stalled(self) -> bool {
         matches!(self, Health::Stalled(_))
     }
 }
 
-pub(crate) fn judge(facts: Facts) -> Health {
+pub fn judge(facts: Facts) -> Health {
     match (facts.hold, facts.idle) {
         (Some(Hold::LowerSettings), _) => Health::Stalled(Stall::LowerSettings),
         (Some(Hold::Delay | Hold::Pause | Hold::Query), _) => Health::HeldBack,
@@ -107,14 +107,14 @@ pub(crate) fn judge(facts: Facts) -> Health {
 
 /// The position of a standby that lacks WAL, and when it was first seen there, in milliseconds since boot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub struct Progress {
     at: Lsn,
     since_ms: u64,
 }
 
 impl Progress {
     /// Takes in a look at a standby that is `at` some position, and has to reach `end`. `None` if it has.
-    pub(crate) fn after(before: Option<Progress>, at: Lsn, end: Lsn, now_ms: u64) -> Option<Progress> {
+    pub fn after(before: Option<Progress>, at: Lsn, end: Lsn, now_ms: u64) -> Option<Progress> {
         if at >= end {
             return None;
         }
@@ -123,14 +123,14 @@ impl Progress {
         Some(unchanged.unwrap_or(Progress { at, since_ms: now_ms }))
     }
 
-    pub(crate) fn idle(self, now_ms: u64) -> Duration {
+    pub fn idle(self, now_ms: u64) -> Duration {
         Duration::from_millis(now_ms.saturating_sub(self.since_ms))
     }
 }
 
 /// The health of a standby as its primary sees it, by the progress of what it has flushed. No hold on replay keeps a
 /// connected WAL receiver from flushing, and one on an abandoned timeline stays at the fork.
-pub(crate) fn judge_receiver(flushed: Option<Progress>, now_ms: u64) -> Health {
+pub fn judge_receiver(flushed: Option<Progress>, now_ms: u64) -> Health {
     judge(Facts { idle: flushed.map(|progress| progress.idle(now_ms)), ..Facts::default() })
 }
 

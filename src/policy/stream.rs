@@ -12,13 +12,11 @@ const LOST_AFTER: u32 = 2;
 const MOST: u32 = 9;
 
 /// How many monitors in a row have found no stream, including this one.
-#[must_use]
 pub fn monitors_without(before: u32, streams: bool) -> u32 {
     if streams { 0 } else { before.saturating_add(1).min(MOST) }
 }
 
 /// Whether the stream is lost after this many monitors without it.
-#[must_use]
 pub fn is_lost(monitors: u32) -> bool {
     monitors >= LOST_AFTER
 }

@@ -14,33 +14,33 @@
 use crate::policy::sync::checks::warning_of_commit;
 
 /// What `CREATE SUBSCRIPTION` stores without the option. With it, the catalog has the value as it was spelled.
-pub(crate) const DEFAULT: &str = "off";
+pub const DEFAULT: &str = "off";
 
 /// The cure for a subscription that has lost rows which were confirmed to its publisher.
-pub(crate) const RENEWAL: &str = "drop it, empty its tables, and create it anew";
+pub const RENEWAL: &str = "drop it, empty its tables, and create it anew";
 
 /// A subscription, in whichever database.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Subscription {
-    pub(crate) name: String,
-    pub(crate) database: String,
+pub struct Subscription {
+    pub name: String,
+    pub database: String,
     /// Its `synchronous_commit`.
-    pub(crate) commit: String,
+    pub commit: String,
     /// Whether the agent's role has the rights of its owner.
-    pub(crate) may_alter: bool,
+    pub may_alter: bool,
     /// The server's commits are known to wait for physical standbys only.
-    pub(crate) waits_for_standbys: bool,
+    pub waits_for_standbys: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     Safe,
     Raise,
     Warn,
 }
 
 impl Subscription {
-    pub(crate) fn verdict(&self) -> Verdict {
+    pub fn verdict(&self) -> Verdict {
         if warning_of_commit(&self.commit, "").is_none() {
             Verdict::Safe
         } else if self.commit == DEFAULT && self.may_alter && self.waits_for_standbys {
@@ -51,7 +51,7 @@ impl Subscription {
     }
 
     /// Whose value it is, for a warning.
-    pub(crate) fn place(&self) -> String {
+    pub fn place(&self) -> String {
         format!("for subscription {} in database {}", self.name.escape_debug(), self.database.escape_debug())
     }
 }

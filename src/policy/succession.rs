@@ -39,7 +39,6 @@ pub struct Facts {
 }
 
 /// The entry for the promotion that replaces the record `before` by `record`.
-#[must_use]
 pub fn entry(record: &Record, before: Option<&Record>, facts: Facts) -> Promotion {
     let (left, previous) = before.map(|before| (before.history.last().timeline, before.primary.clone())).unzip();
     let at = Moment::from(facts.at);
@@ -75,11 +74,7 @@ pub fn entry(record: &Record, before: Option<&Record>, facts: Facts) -> Promotio
 
 /// The time without a primary, if it grows by the wait for the resources that follow the primary. Pacemaker gives the
 /// beginning of a start in whole seconds, so less than a second is not told from its rounding.
-pub(crate) fn prolonged(
-    entry: &Promotion,
-    handovers: &[(Timeline, Duration)],
-    reachable: Duration,
-) -> Option<Duration> {
+pub fn prolonged(entry: &Promotion, handovers: &[(Timeline, Duration)], reachable: Duration) -> Option<Duration> {
     let known = entry.without?;
     let handed_over = handovers.iter().filter(|(of, _)| *of < entry.timeline).max().map(|(_, at)| *at)?;
     reachable.checked_sub(handed_over).filter(|felt| *felt >= known + Duration::from_secs(1))

@@ -23,7 +23,7 @@ const LOOKS: u32 = 20;
 
 /// Where a command stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub enum Stage {
     Asks,
     Holds,
     /// It waits for its user's answer, and holds up nobody.
@@ -34,20 +34,20 @@ pub(crate) enum Stage {
 
 /// What a node tells about its command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) stage: Stage,
+pub struct Entry {
+    pub stage: Stage,
     /// It changes to show life.
-    pub(crate) count: u64,
-    pub(crate) since: Moment,
-    pub(crate) pid: u32,
+    pub count: u64,
+    pub since: Moment,
+    pub pid: u32,
     /// As `alice@srv3`.
-    pub(crate) who: String,
+    pub who: String,
     /// Its name and its nodes. Other arguments may be secret.
-    pub(crate) command: String,
+    pub command: String,
 }
 
 impl Entry {
-    pub(crate) fn wants_turn(&self) -> bool {
+    pub fn wants_turn(&self) -> bool {
         matches!(self.stage, Stage::Asks | Stage::Holds)
     }
 }
@@ -59,10 +59,10 @@ impl fmt::Display for Entry {
     }
 }
 
-pub(crate) type Entries = BTreeMap<NodeName, Entry>;
+pub type Entries = BTreeMap<NodeName, Entry>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     Take,
     Refused(Entry),
     /// With the entry that is waited for, and how often it was seen unchanged.
@@ -71,11 +71,11 @@ pub(crate) enum Verdict {
 
 /// What a command that asks for the turn has seen of the others.
 #[derive(Debug, Default)]
-pub(crate) struct Rivals(BTreeMap<NodeName, (Entry, u32)>);
+pub struct Rivals(BTreeMap<NodeName, (Entry, u32)>);
 
 impl Rivals {
     /// Takes in one look at the other nodes' entries.
-    pub(crate) fn judge(&mut self, own: &NodeName, others: &Entries) -> Verdict {
+    pub fn judge(&mut self, own: &NodeName, others: &Entries) -> Verdict {
         let (before, mut verdict) = (std::mem::take(&mut self.0), Verdict::Take);
         for (node, entry) in others.iter().filter(|(_, entry)| entry.wants_turn()) {
             let comes_first = entry.stage == Stage::Holds || node < own;

@@ -18,7 +18,7 @@ const WAITS_FOR_WAL: [&str; 3] = ["RecoveryWalStream", "RecoveryRetrieveRetryInt
 
 /// What a running server reports about its WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Facts {
+pub struct Facts {
     pub in_recovery: bool,
     pub received: Option<Lsn>,
     pub replayed: Option<Lsn>,
@@ -28,13 +28,13 @@ pub(crate) struct Facts {
 }
 
 /// Whether a startup process with this wait event has nothing left to replay.
-pub(crate) fn is_wait_for_wal(event: Option<&str>) -> bool {
+pub fn is_wait_for_wal(event: Option<&str>) -> bool {
     event.is_some_and(|event| WAITS_FOR_WAL.contains(&event))
 }
 
 /// What follows from the server's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Known {
+pub enum Known {
     Vote(Vote),
     /// There may be more in its files.
     AtLeast(Position),
@@ -48,7 +48,7 @@ impl Facts {
     }
 
     /// The vote for a WAL that ends here.
-    pub(crate) fn reach(&self, position: Position) -> Reach {
+    pub fn reach(&self, position: Position) -> Reach {
         let replayed = self.replayed.unwrap_or(Lsn(0));
         let to_replay = position.end.bytes_beyond(replayed);
         Reach { to_replay, serves: self.sent() >= position.end, ..position.into() }
@@ -56,7 +56,7 @@ impl Facts {
 }
 
 /// The end of WAL as far as the server knows it. `timeline_of` looks up the timeline of the segment in which the WAL ends.
-pub(crate) fn known(facts: &Facts, timeline_of: impl Fn(Lsn) -> Option<Timeline>) -> Known {
+pub fn known(facts: &Facts, timeline_of: impl Fn(Lsn) -> Option<Timeline>) -> Known {
     if !facts.in_recovery {
         return Known::Vote(Vote::Primary);
     }
@@ -73,7 +73,7 @@ pub(crate) fn known(facts: &Facts, timeline_of: impl Fn(Lsn) -> Option<Timeline>
 }
 
 /// Marks a paused standby of version 12 as unfit: it stays paused when promoted (`recoveryPausesHere`).
-pub(crate) fn with_reason_against(vote: Vote, facts: &Facts, major_version: impl Fn() -> Option<u32>) -> Vote {
+pub fn with_reason_against(vote: Vote, facts: &Facts, major_version: impl Fn() -> Option<u32>) -> Vote {
     let paused = facts.startup_waits_on.as_deref() == Some("RecoveryPause");
     match vote {
         Vote::At(reach) if paused && major_version().is_some_and(|major| major < 13) => {
@@ -87,7 +87,7 @@ pub(crate) fn with_reason_against(vote: Vote, facts: &Facts, major_version: impl
 
 /// What the WAL files of an instance are worth.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Usable {
+pub enum Usable {
     /// The instance is consistent when it has replayed up to here.
     Until(Position),
     /// It was rewound or cloned and has no WAL, so it holds nothing.
@@ -100,7 +100,7 @@ pub(crate) enum Usable {
 
 /// Judges WAL files that reach from `redo` to `end`. After a rewind the minimum recovery point is the source's, so the instance
 /// holds no more than its WAL.
-pub(crate) fn usable(end: Option<Position>, redo: Lsn, min_recovery: Option<Position>, is_rewound: bool) -> Usable {
+pub fn usable(end: Option<Position>, redo: Lsn, min_recovery: Option<Position>, is_rewound: bool) -> Usable {
     let Some(until) = end else {
         return match is_rewound {
             true => Usable::Void,
@@ -114,7 +114,7 @@ pub(crate) fn usable(end: Option<Position>, redo: Lsn, min_recovery: Option<Posi
 
 /// The bytes left to replay, judged by the segment that the startup process names; the rest of the last segment is negligible.
 /// Without a running server it is everything after `redo`.
-pub(crate) fn to_replay(end: Lsn, segment: Option<Lsn>, redo: Lsn, segment_size: u64) -> u64 {
+pub fn to_replay(end: Lsn, segment: Option<Lsn>, redo: Lsn, segment_size: u64) -> u64 {
     match segment {
         Some(begin) if end.segment(segment_size) <= begin.segment_at(segment_size) => 0,
         Some(begin) => end.bytes_beyond(begin.max(redo)),

@@ -30,14 +30,14 @@ const NOTICE: Duration = Duration::from_secs(14 * 86_400);
 
 /// What one look at a node has found.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Readings {
+pub struct Readings {
     pub volumes: Vec<Usage>,
     /// `None` if the server could not be asked.
     pub server: Option<ServerReadings>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ServerReadings {
+pub struct ServerReadings {
     /// The bytes of a WAL segment.
     pub segment: u64,
     /// `max_slot_wal_keep_size` in bytes.
@@ -57,11 +57,11 @@ pub(crate) struct ServerReadings {
 }
 
 /// The version that the node's library has for each locale of a database.
-pub(crate) type Collations = BTreeMap<String, String>;
+pub type Collations = BTreeMap<String, String>;
 
 /// A volume with the data directory, the WAL or a tablespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Usage {
+pub struct Usage {
     /// The first of those directories that is on it.
     pub path: String,
     pub bytes: Amount,
@@ -77,14 +77,14 @@ pub(crate) struct Usage {
 
 /// As `df` counts: what is reserved for root is in neither number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Amount {
+pub struct Amount {
     pub free: u64,
     pub total: u64,
 }
 
 /// A replication slot that outlasts its session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SlotUse {
+pub struct SlotUse {
     pub name: String,
     pub is_active: bool,
     /// The bytes from its restart position to the end of the WAL.
@@ -99,7 +99,7 @@ pub(crate) struct SlotUse {
 
 /// How far back a slot keeps `VACUUM` from removing rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct HeldRows {
+pub struct HeldRows {
     /// The age of its `xmin` or `catalog_xmin`, in transactions.
     pub age: u64,
     /// `autovacuum_freeze_max_age`.
@@ -108,14 +108,14 @@ pub(crate) struct HeldRows {
 
 /// A slot that nobody uses, and that keeps `VACUUM` from its work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OldXmin {
+pub struct OldXmin {
     pub slot: String,
     pub age: u64,
 }
 
 impl SlotUse {
     /// Whether `node prepare --from` has made it.
-    pub(crate) fn is_of_a_copy(&self) -> bool {
+    pub fn is_of_a_copy(&self) -> bool {
         self.name.starts_with("joining_") || self.name.starts_with("copying_")
     }
 
@@ -124,13 +124,13 @@ impl SlotUse {
         !self.is_active && SlotName::recognized(&self.name).is_none()
     }
 
-    pub(crate) fn is_forgotten(&self) -> bool {
+    pub fn is_forgotten(&self) -> bool {
         self.is_unused() && (self.is_of_a_copy() || self.retained > self.tolerated)
     }
 
     /// That includes the agent's slot for an absent node. From `autovacuum_freeze_max_age` on, autovacuum would go
     /// through every table again and again, in vain.
-    pub(crate) fn old_xmin(&self) -> Option<OldXmin> {
+    pub fn old_xmin(&self) -> Option<OldXmin> {
         let HeldRows { age, freeze_age } = self.rows;
         (!self.is_active && age > freeze_age / 2).then(|| OldXmin { slot: self.name.clone(), age })
     }
@@ -142,7 +142,7 @@ impl SlotUse {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Certificate {
+pub struct Certificate {
     pub purpose: Purpose,
     pub path: String,
     /// In seconds since the Unix epoch.
@@ -151,7 +151,7 @@ pub(crate) struct Certificate {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Purpose {
+pub enum Purpose {
     Server,
     /// The client certificate of `primary_conninfo`.
     Replication,
@@ -159,14 +159,14 @@ pub(crate) enum Purpose {
 
 /// The server's certificate lacks a name under which the other nodes verify it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Unnamed {
+pub struct Unnamed {
     pub path: String,
     pub name: String,
 }
 
 /// The server presents another certificate than `ssl_cert_file` has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NotLoaded {
+pub struct NotLoaded {
     pub path: String,
     pub key: String,
     pub cause: NotLoadedCause,
@@ -176,7 +176,7 @@ pub(crate) struct NotLoaded {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum NotLoadedCause {
+pub enum NotLoadedCause {
     NoReload,
     NoCertificate,
     BadKey,
@@ -184,14 +184,14 @@ pub(crate) enum NotLoadedCause {
 
 /// The replication role's `rolvaliduntil`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Password {
+pub struct Password {
     pub role: String,
     /// In seconds since the Unix epoch.
     pub ends: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shortage {
+pub struct Shortage {
     pub volume: Usage,
     pub lack: Lack,
     /// The free bytes below which the volume is short of space.
@@ -201,7 +201,7 @@ pub(crate) struct Shortage {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Lack {
+pub enum Lack {
     Bytes,
     Inodes,
 }
@@ -209,7 +209,7 @@ pub(crate) enum Lack {
 /// What takes the space that a volume lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Holder {
+pub enum Holder {
     Unarchived(Backlog),
     Slot(SlotUse),
     /// Tables, kept directories, or files that are not the server's.
@@ -219,7 +219,7 @@ pub(crate) enum Holder {
 /// A reading that has crossed its threshold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Warning {
+pub enum Warning {
     LowSpace(Shortage),
     ArchiveBehind(Backlog),
     ArchiveGap(ArchiveGap),
@@ -260,7 +260,7 @@ impl Warning {
 
 /// What a node publishes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Report {
+pub struct Report {
     /// When the warnings were found, in seconds since the Unix epoch. It is 0 without any, so that a healthy node's
     /// report never changes.
     pub at: u64,
@@ -271,12 +271,12 @@ pub(crate) struct Report {
 impl Report {
     /// The warnings, unless no monitor has confirmed them for long: the node may be in maintenance mode, or run a
     /// release that does not withdraw them.
-    pub(crate) fn current(&self, now: Moment) -> &[Warning] {
+    pub fn current(&self, now: Moment) -> &[Warning] {
         if now.since(Moment(self.at)) < Duration::from_secs(15 * 60) { &self.warnings } else { &[] }
     }
 
     /// Whether to replace a report that was published this long ago. Pacemaker logs each new value.
-    pub(crate) fn supersedes(&self, published: &Report, age: Duration) -> bool {
+    pub fn supersedes(&self, published: &Report, age: Duration) -> bool {
         let is_alike = self.collations == published.collations
             && self.warnings.len() == published.warnings.len()
             && self.warnings.iter().zip(&published.warnings).all(|(new, old)| new.is_like(old));
@@ -288,14 +288,14 @@ impl Report {
     }
 
     /// Whether a cure may show any moment. Reading a long backlog takes time, and so does archiving it.
-    pub(crate) fn awaits_cure(&self) -> bool {
+    pub fn awaits_cure(&self) -> bool {
         let is_long = |warning: &Warning| matches!(warning, Warning::ArchiveBehind(backlog) if backlog.files > 2000);
         !self.warnings.is_empty() && !self.warnings.iter().any(is_long)
     }
 }
 
 /// The nodes that have another version of one of these locales.
-pub(crate) fn with_other_collations(own: &Collations, reports: &BTreeMap<NodeName, Report>) -> Vec<NodeName> {
+pub fn with_other_collations(own: &Collations, reports: &BTreeMap<NodeName, Report>) -> Vec<NodeName> {
     let differs =
         |report: &Report| own.iter().any(|(locale, ours)| report.collations.get(locale).is_some_and(|it| it != ours));
     reports.iter().filter(|(_, report)| differs(report)).map(|(node, _)| node.clone()).collect()
@@ -303,7 +303,7 @@ pub(crate) fn with_other_collations(own: &Collations, reports: &BTreeMap<NodeNam
 
 /// What `status` knows of all nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Forewarnings {
+pub struct Forewarnings {
     pub reports: BTreeMap<NodeName, Report>,
     /// Why there are no reports, if they could not be read.
     pub unread: Option<String>,
@@ -315,7 +315,7 @@ pub(crate) struct Forewarnings {
 
 /// The oldest segment that is not archived, if none of these standbys has it. One that has it would supply it after a
 /// failover, whichever is promoted.
-pub(crate) fn retained_by_none<'a>(
+pub fn retained_by_none<'a>(
     reports: &'a BTreeMap<NodeName, Report>,
     standbys: &[&NodeName],
     now: Moment,
@@ -331,7 +331,7 @@ pub(crate) fn retained_by_none<'a>(
 }
 
 /// The report that follows `before`.
-pub(crate) fn judge(readings: &Readings, before: &Report, now: Moment) -> Report {
+pub fn judge(readings: &Readings, before: &Report, now: Moment) -> Report {
     let server = readings.server.as_ref();
     let shortages = readings.volumes.iter().filter_map(|volume| shortage(volume, server, before));
     let mut warnings: Vec<_> = shortages.map(Warning::LowSpace).collect();
@@ -424,7 +424,7 @@ fn shortage(volume: &Usage, server: Option<&ServerReadings>, before: &Report) ->
 }
 
 /// Whether so many bytes are worth naming as the cause of a shortage.
-pub(crate) fn is_much(bytes: u64, threshold: u64) -> bool {
+pub fn is_much(bytes: u64, threshold: u64) -> bool {
     bytes >= threshold / 2
 }
 

@@ -2,10 +2,10 @@
 //! and both hide by this list.
 
 /// What is shown instead of a secret.
-pub(crate) const HIDDEN: &str = "********";
+pub const HIDDEN: &str = "********";
 
 /// A parameter, option or variable whose name contains one of these words holds a secret.
-pub(crate) const WORDS: [&str; 13] = [
+pub const WORDS: [&str; 13] = [
     "pass",
     "passphrase",
     "passwd",
@@ -22,4 +22,4 @@ pub(crate) const WORDS: [&str; 13] = [
 ];
 
 /// How the names of shell commands end, such as `archive_command`. They take credentials in any form.
-pub(crate) const COMMAND: &str = "command";
+pub const COMMAND: &str = "command";

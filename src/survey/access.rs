@@ -6,12 +6,12 @@ use std::net::{IpAddr, TcpStream};
 use super::overview::{instance, route};
 use crate::instance::admission;
 use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
-use crate::instance::peer::{BOTH, SQL, unanswered};
-use crate::policy::doctor::facts::silent;
+use crate::instance::peer::{BOTH, SETTINGS, SQL};
 use crate::policy::findings::facts::{Admission, Facts};
 use crate::policy::listening::has_wildcard_for;
-use crate::policy::overview::facts::{Overview, Silence};
+use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
+use crate::policy::silence::{Complaint, Silence};
 use crate::sys::{Deadline, each_concurrently, in_time};
 use crate::types::NodeName;
 
@@ -50,19 +50,20 @@ pub(super) fn silent_ports(facts: &Facts, deadline: Deadline) -> Vec<NodeName> {
 }
 
 /// Asks the primary. A WAL sender is admitted even when the clients' connections are used up.
-pub(super) fn admission(overview: &Overview, deadline: Deadline) -> Result<Admission, String> {
+pub(super) fn admission(overview: &Overview, deadline: Deadline) -> Result<Admission, Complaint> {
     let primary = overview.leader().filter(|it| it.holds_its_port()).ok_or("no primary runs")?;
     if let Some(Err(silence)) = overview.answer(&primary.name) {
-        return Err(silent(&primary.name, silence));
+        return Err(silence.about(&primary.name));
     }
     let host = (overview.here.as_ref() != Some(&primary.name)).then(|| primary.address.clone());
     let (source, definition, patience) = (overview.source, overview.definition.clone(), deadline.remaining());
     let ask = move || {
         let instance = instance(source, &definition)?;
         let route = route(&instance, host.as_deref(), deadline)?;
-        route.ask_with_defaults(&instance, &[BOTH, SQL], &admission::statements(), deadline).map_err(Silence::of)
+        // In a session that is read-only if a client's would be.
+        route.ask_with(SETTINGS, &instance, &[BOTH, SQL], &admission::statements(), deadline).map_err(Silence::from)
     };
-    let answer = in_time(deadline, ask).unwrap_or_else(|| Err(Silence::of(unanswered(patience))));
-    let answer = answer.map_err(|silence| silent(&primary.name, &silence))?;
-    admission::read(&answer).ok_or_else(|| format!("{} does not tell that to this node", primary.name))
+    let answer = in_time(deadline, ask).unwrap_or_else(|| Err(Complaint::unanswered(patience).into()));
+    let answer = answer.map_err(|silence| silence.about(&primary.name))?;
+    admission::read(&answer).ok_or_else(|| format!("{} does not tell that to this node", primary.name).into())
 }

@@ -4,11 +4,11 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::cluster::cib::{Cib, Index};
-use crate::cluster::xml::Element;
 use crate::cluster::{Cluster, address, promotion_history};
 use crate::policy::address::Part;
 use crate::policy::doctor::facts::{Address, Configuration, Device, Run};
 use crate::policy::overview::definition::{Definition, Operation};
+use crate::types::Element;
 use crate::types::pacemaker_score;
 
 pub(super) fn read(cib: &Cib, definition: &Definition) -> Configuration {

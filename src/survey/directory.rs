@@ -23,7 +23,6 @@ pub struct Directory<'a> {
 
 impl<'a> Directory<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self { node, instance: &node.instance }
     }
@@ -46,9 +45,6 @@ impl<'a> Directory<'a> {
     }
 
     /// Whether the directory is empty and may wait for a primary, to be cloned as soon as there is one.
-    ///
-    /// # Errors
-    /// When the directory is empty and the parameter `rejoin` is invalid.
     pub fn may_wait_for_primary(&self) -> Result<bool, Failure> {
         let is_empty = data_directory::is_empty(self.instance);
         Ok(is_empty && waits_for_primary(is_empty, self.node.parameters.rejoin()?))
@@ -73,7 +69,7 @@ fn marked(stage: Option<&Stage<Plan>>) -> Marked {
 }
 
 /// What somebody else did to the data directory since the marker was written.
-pub(crate) fn change_of(instance: &Instance, plan: &Plan) -> Option<Change> {
+pub fn change_of(instance: &Instance, plan: &Plan) -> Option<Change> {
     if supervisor::is_filled(instance, plan) {
         return Some(Change::Filled);
     }
@@ -81,7 +77,7 @@ pub(crate) fn change_of(instance: &Instance, plan: &Plan) -> Option<Change> {
 }
 
 /// What in and around the data directory rules out a rewind or clone, of this node or from it: one finding a line.
-pub(crate) fn advice_on_rejoin(node: &Node) -> Advice {
+pub fn advice_on_rejoin(node: &Node) -> Advice {
     if let Some(text) = advice_on_parent(node)? {
         return Ok(Some(text));
     }

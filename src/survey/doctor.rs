@@ -19,14 +19,15 @@ use crate::parameters::Parameters;
 use crate::policy::doctor::facts::{Answers, BackupTool, Known, Leftovers, Local, Systemd, get, major};
 use crate::policy::findings::facts::Facts;
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::facts::{Overview, Silence, Source};
+use crate::policy::overview::facts::{Overview, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::policy::overview::silence_kind::SilenceKind;
+use crate::policy::silence::Silence;
+use crate::policy::silence::SilenceKind;
 use crate::sys::{Background, Deadline, Owner, Program, concurrently, read_text, selinux};
 use crate::types::{NodeName, is_true};
 
 /// Adds all that only `doctor` examines.
-pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
+pub fn add_setup(facts: &mut Facts, deadline: Deadline) {
     let (overview, half) = (&facts.overview, deadline.remaining() / 2);
     let local = begin_local(overview, deadline);
     let restore_status = begin_restore_command(facts, deadline);
@@ -145,7 +146,7 @@ fn needs_password(node: &Node) -> bool {
         |route: Route| route.without_passfile().ask(&node.instance, &[SQL], &["select".to_owned()], node.deadline);
     Route::local(&node.instance)
         .map(ask)
-        .is_some_and(|answer| answer.is_err_and(|why| SilenceKind::of(&why) == SilenceKind::NoPassword))
+        .is_some_and(|answer| answer.is_err_and(|why| why.kind == SilenceKind::NoPassword))
 }
 
 /// Their settings and statistics, and their version as `version`.
@@ -199,9 +200,9 @@ fn ask(overview: &Overview, way: Way, statements: &[String], deadline: Deadline)
 fn silence(overview: &Overview, member: &Member) -> Silence {
     let should_answer = member.presence == Presence::Online && member.role.is_some() && member.doing.is_none();
     match overview.answer(&member.name) {
-        Some(Err(Silence::NoAnswer(why))) if !should_answer => Silence::NotAsked(format!("{}: {why}", member.name)),
+        Some(Err(silence)) if !should_answer => Silence::NotAsked(silence.about(&member.name)),
         Some(Err(silence)) => silence.clone(),
-        Some(Ok(_)) | None => Silence::NotAsked(format!("{} runs no server", member.name)),
+        Some(Ok(_)) | None => Silence::NotAsked(format!("{} runs no server", member.name).into()),
     }
 }
 
@@ -211,7 +212,7 @@ const UNITS: &str = "/etc/systemd/system";
 const PROPERTIES: &str = "--property=MemoryMax,MemoryHigh,MemoryLimit,OOMPolicy,Wants";
 
 /// What systemd does with this node's units.
-pub(crate) fn units(overview: &Overview, deadline: Deadline) -> Known<Systemd> {
+pub fn units(overview: &Overview, deadline: Deadline) -> Known<Systemd> {
     systemd(&overview.definition.parameters(), oldest_version(overview), deadline)
 }
 
@@ -271,14 +272,6 @@ fn entries(directory: &Path) -> Vec<PathBuf> {
 
 fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
-}
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::findings::gather as facts;
-#[doc(hidden)]
-pub mod gather {
-    pub use super::facts;
 }
 
 #[cfg(test)]

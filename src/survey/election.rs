@@ -28,7 +28,6 @@ pub struct Count<'a> {
 
 impl<'a> Count<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self {
             instance: &node.instance,
@@ -39,9 +38,6 @@ impl<'a> Count<'a> {
     }
 
     /// The verdict on the candidate, from the other nodes' votes, the final positions of stopped nodes, and the record.
-    ///
-    /// # Errors
-    /// When the timeline reservations are needed and cannot be read.
     pub fn verdict(&self, round: Round<'_>, timed_out: TimedOut<'_>) -> Result<Verdict, Failure> {
         verdict(round, &Inquiry { count: self, timed_out })
     }

@@ -35,7 +35,7 @@ use crate::sys::{Background, Deadline, concurrently};
 use crate::types::{HbaReport, NodeName};
 
 /// Completes an overview by the rest of the CIB. `program` is how pgbaton is called for this resource.
-pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
+pub fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
     let (definition, cluster) = (&overview.definition, &Cluster::new(&overview.definition.resource));
     let pending = cluster::pgbouncer::read(cluster, &cib.root);
     let held_clients = HeldClients {
@@ -66,7 +66,7 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
 }
 
 /// What `status` knows.
-pub(crate) fn for_status(
+pub fn for_status(
     snapshot: &Snapshot,
     definition: &Definition,
     program: String,
@@ -124,7 +124,7 @@ fn add_this_machine(facts: &mut Facts, deadline: Deadline) {
 }
 
 /// What a command knows that makes another node the primary.
-pub(crate) fn for_move(
+pub fn for_move(
     snapshot: &Snapshot,
     definition: &Definition,
     program: String,
@@ -161,7 +161,7 @@ fn begin_examining_files(overview: &Overview, deadline: Deadline) -> Background<
 }
 
 /// Everything.
-pub(crate) fn for_doctor(
+pub fn for_doctor(
     snapshot: &Snapshot,
     definition: &Definition,
     program: String,
@@ -181,15 +181,15 @@ pub(crate) fn for_doctor(
 
 /// What the agents have published beside [`Facts::published`].
 #[derive(Default)]
-pub(crate) struct Reports {
+pub struct Reports {
     reasons: Reasons,
-    pub(crate) hba: BTreeMap<NodeName, HbaReport>,
+    pub hba: BTreeMap<NodeName, HbaReport>,
     next_starts: BTreeMap<NodeName, NextStart>,
     reachability: Reachability,
 }
 
 /// What cannot be read counts as not published.
-pub(crate) fn read_reports(source: Source, resource: &str, deadline: Deadline) -> Reports {
+pub fn read_reports(source: Source, resource: &str, deadline: Deadline) -> Reports {
     if source != Source::Live {
         return Reports::default();
     }
@@ -207,7 +207,7 @@ pub(crate) fn read_reports(source: Source, resource: &str, deadline: Deadline) -
 }
 
 /// [`Facts::reachability`], for a command that has only an overview.
-pub(crate) fn reachability(overview: &Overview, deadline: Deadline) -> Reachability {
+pub fn reachability(overview: &Overview, deadline: Deadline) -> Reachability {
     if overview.source != Source::Live {
         return Reachability::default();
     }

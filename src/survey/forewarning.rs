@@ -15,10 +15,7 @@ use crate::sys::Deadline;
 use crate::types::{Conninfo, Follow, NodeName};
 
 /// Only threads and programs that can be left behind touch the disks, so this returns at the deadline.
-///
-/// # Errors
-/// When the volumes do not answer.
-pub(crate) fn read(
+pub fn read(
     instance: &Instance,
     session: Option<&Session>,
     memory: &mut CertificateMemory,

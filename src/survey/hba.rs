@@ -14,7 +14,7 @@ use crate::sys::Deadline;
 use crate::types::{Conninfo, NodeName, Rejoin, SharedHba};
 
 /// Why not. The `required` nodes must be able to replicate; other running instances only if they can now.
-pub(crate) fn check(
+pub fn check(
     node: &Node,
     files: &HbaFiles,
     rules: &SharedHba,

@@ -25,23 +25,23 @@ const JOURNAL_ENTRIES: usize = 40_000;
 
 /// What is wanted of the logs.
 #[derive(Clone, Debug)]
-pub(crate) struct Span {
-    pub(crate) times: RangeInclusive<Moment>,
-    pub(crate) calendar: Calendar,
+pub struct Span {
+    pub times: RangeInclusive<Moment>,
+    pub calendar: Calendar,
     /// The user whose files and links root must not trust.
-    pub(crate) user: Option<Owner>,
-    pub(crate) deadline: Deadline,
+    pub user: Option<Owner>,
+    pub deadline: Deadline,
     /// For a log of PostgreSQL's: only these of its messages are wanted.
-    pub(crate) known: Option<Known>,
+    pub known: Option<Known>,
 }
 
 /// The messages of one log, oldest first. A message may have several lines.
 #[derive(Debug, Default)]
-pub(crate) struct Log {
-    pub(crate) messages: VecDeque<String>,
+pub struct Log {
+    pub messages: VecDeque<String>,
     bytes: usize,
     /// What is missing, and why.
-    pub(crate) gaps: Vec<String>,
+    pub gaps: Vec<String>,
 }
 
 impl Log {
@@ -77,7 +77,7 @@ impl Log {
 
 impl Span {
     /// What these programs have sent to syslog.
-    pub(crate) fn of_syslog(&self, tags: &[String]) -> Log {
+    pub fn of_syslog(&self, tags: &[String]) -> Log {
         // A journal may be volatile, or too small for the span.
         let journal = self.of_journal(tags);
         let file = ["/var/log/syslog", "/var/log/messages"].into_iter().map(Path::new).find(|file| file.exists());
@@ -115,12 +115,12 @@ impl Span {
     }
 
     /// These files, with what logrotate has made of them.
-    pub(crate) fn of_files(&self, files: &[&str]) -> Log {
+    pub fn of_files(&self, files: &[&str]) -> Log {
         self.read(&Vec::from_iter(files.iter().flat_map(|file| with_rotated(Path::new(file)))), None)
     }
 
     /// What the server writes until its logging collector runs.
-    pub(crate) fn of_server(&self, instance: &Instance) -> Log {
+    pub fn of_server(&self, instance: &Instance) -> Log {
         let mut files = with_rotated(instance.log_file());
         // That of a major upgrade quotes the schema, with the passwords of roles and subscriptions.
         files.retain(|file| !file.to_string_lossy().contains(".upgrade"));
@@ -128,7 +128,7 @@ impl Span {
     }
 
     /// The logging collector's files. Their directory may have others.
-    pub(crate) fn of_collector(&self, instance: &Instance) -> Log {
+    pub fn of_collector(&self, instance: &Instance) -> Log {
         let data = instance.data_directory();
         let listed =
             self.user.as_ref().and_then(|user| read_as(&data.join("current_logfiles"), user, 8192, self.deadline).ok());

@@ -21,9 +21,6 @@ use crate::sys::{Deadline, in_time};
 use crate::types::{NodeName, Role, SharedSettings, State};
 
 /// Gathers what is wanted. It returns in time even if the server's disk hangs.
-///
-/// # Errors
-/// Why the server serves nobody.
 pub fn health_facts(socket: Socket, wanted: Wanted, deadline: Deadline) -> Result<Facts, String> {
     // After a login that runs out of time, finding out why takes a while.
     let steps = deadline.at_most(deadline.remaining() / 2);
@@ -32,7 +29,7 @@ pub fn health_facts(socket: Socket, wanted: Wanted, deadline: Deadline) -> Resul
 }
 
 /// Whether the agent has made this standby the leader of a standby site, which shows in its `application_name`.
-pub(crate) fn is_standby_leader(socket: Socket, deadline: Deadline) -> bool {
+pub fn is_standby_leader(socket: Socket, deadline: Deadline) -> bool {
     let name = move || {
         let session = observe(&instance_at(&socket).ok()?, deadline).session?;
         application_name(&upstream::read(&session, deadline).ok()??)
@@ -41,7 +38,7 @@ pub(crate) fn is_standby_leader(socket: Socket, deadline: Deadline) -> bool {
 }
 
 /// Whether `pgbaton node drain` is about to stop this server.
-pub(crate) fn is_draining(socket: Socket, deadline: Deadline) -> bool {
+pub fn is_draining(socket: Socket, deadline: Deadline) -> bool {
     let named = marks::postmasters(Mark::Draining);
     if named.is_empty() {
         return false;
@@ -55,7 +52,7 @@ const NAME_IF_PRIMARY: &str = "select substring(current_setting('primary_conninf
     '.*application_name *= *''?([^[:space:]''&]+)') as name where not pg_is_in_recovery()";
 
 /// The primary's node: this one, or the one that answers at this standby's upstream address.
-pub(crate) fn primary_name(socket: Socket, wanted: Wanted, deadline: Deadline) -> Option<NodeName> {
+pub fn primary_name(socket: Socket, wanted: Wanted, deadline: Deadline) -> Option<NodeName> {
     let find = move || {
         let instance = &instance_at(&socket)
             .ok()
@@ -166,14 +163,8 @@ pub struct Readings {
     pub pending_restart: Option<u64>,
 }
 
-/// Asks the server. It returns in time even if the disk hangs.
-#[must_use]
-pub fn metrics(instance: Instance, deadline: Deadline) -> Readings {
-    metrics_with_lags(instance, deadline).0
-}
-
-/// The same, with the lag of a primary's standbys.
-pub(crate) fn metrics_with_lags(instance: Instance, deadline: Deadline) -> (Readings, ReplayLags) {
+/// Asks the server, and a primary for its standbys' lag. It returns in time even if the disk hangs.
+pub fn metrics(instance: Instance, deadline: Deadline) -> (Readings, ReplayLags) {
     let steps = deadline.at_most(deadline.remaining() * 3 / 4);
     in_time(deadline, move || read_metrics(&instance, steps)).unwrap_or_default()
 }
@@ -198,7 +189,7 @@ fn read_metrics(instance: &Instance, deadline: Deadline) -> (Readings, ReplayLag
 }
 
 /// What the monitor samples for its warnings, as far as it can be read in time.
-pub(crate) fn forewarnings(instance: Instance, deadline: Deadline) -> warnings::Readings {
+pub fn forewarnings(instance: Instance, deadline: Deadline) -> warnings::Readings {
     let steps = deadline.at_most(deadline.remaining() * 3 / 4);
     let read = move || {
         let session = observe(&instance, steps.at_most(steps.remaining() / 2)).session;

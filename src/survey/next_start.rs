@@ -15,7 +15,7 @@ use crate::sys::{Deadline, read_text};
 use crate::types::StandbyNames;
 
 /// Reads the files as they are now. `None` if that took too long.
-pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
+pub fn examine(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
     let mut found = match settings::read(&node.instance, &names(), deadline) {
         Ok(configured) => {
             let running = session.and_then(|session| session.settings(&[PORT], deadline).ok()?.remove(PORT));
@@ -51,7 +51,7 @@ fn without_token(complaint: &str) -> String {
 }
 
 /// The same, with the certificates and the nodes that `pg_hba.conf` shuts out.
-pub(crate) fn examine_all(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
+pub fn examine_all(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
     let found = examine(node, session, deadline)?;
     let shuts_out = hba::shut_out_nodes(node, deadline).unwrap_or_default();
     if deadline.has_passed() {
@@ -63,7 +63,7 @@ pub(crate) fn examine_all(node: &Node, session: Option<&Session>, deadline: Dead
 }
 
 /// The virtual addresses that go with the primary; none if the CIB cannot be read.
-pub(crate) fn virtual_addresses(node: &Node, deadline: Deadline) -> Vec<IpAddr> {
+pub fn virtual_addresses(node: &Node, deadline: Deadline) -> Vec<IpAddr> {
     let Ok(cib) = Cib::query(deadline) else { return Vec::new() };
     let Some(definition) = cib.definition(node.cluster.resource()) else { return Vec::new() };
     address::ips_of_primary(&cib, &definition)
@@ -71,7 +71,7 @@ pub(crate) fn virtual_addresses(node: &Node, deadline: Deadline) -> Vec<IpAddr> 
 
 /// Whether this machine lets a server listen on those addresses while they are elsewhere. The other nodes are taken to
 /// be alike.
-pub(crate) fn binds_nonlocal(addresses: &[IpAddr]) -> bool {
+pub fn binds_nonlocal(addresses: &[IpAddr]) -> bool {
     let is_on = |address: &IpAddr| {
         let family = if address.is_ipv4() { "ipv4" } else { "ipv6" };
         read_text(format!("/proc/sys/net/{family}/ip_nonlocal_bind")).is_ok_and(|value| value.trim() == "1")

@@ -27,28 +27,22 @@ pub struct Node {
 
 impl Node {
     /// The node for `resource`; `name` is the node name, if Pacemaker has passed it. Nothing is queried yet.
-    #[must_use]
     pub fn new(resource: &str, parameters: &Parameters, name: Option<NodeName>, deadline: Deadline) -> Self {
         let (instance, cluster) = (Instance::new(parameters, resource), Cluster::new(resource).seen_from(name));
         Self { parameters: parameters.clone(), instance, cluster, deadline }
     }
 
     /// This node's name.
-    ///
-    /// # Errors
-    /// When neither Pacemaker nor the host provides a name.
     pub fn name(&self) -> Result<NodeName, Failure> {
         members::own_name(self.cluster.given_name(), self.deadline).map_err(Failure::of)
     }
 
     /// What the readers of the instance, and those of the cluster, have passed over or worked around.
-    #[must_use]
     pub fn remarks(&self) -> [&Remarks; 2] {
         [self.instance.remarks(), self.cluster.remarks()]
     }
 
     /// The state of the instance, determined within [`ONE_LOOK`].
-    #[must_use]
     pub fn state(&self) -> State {
         observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK)).state
     }

@@ -6,15 +6,16 @@ use std::time::Duration;
 use super::snapshot::{Snapshot, is_root};
 use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, reports, reserved, scheduler};
 use crate::instance::files::pidfile;
-use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL, addresses_of, unanswered};
+use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL, addresses_of};
 use crate::instance::{Instance, portrait};
 use crate::policy::lag::ReplayLags;
 use crate::policy::overview::definition::{Definition, RESTORED_ON};
-use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source};
+use crate::policy::overview::facts::{Overview, Published, Server, Source};
 use crate::policy::overview::pacemaker::Status;
 use crate::policy::overview::pacemaker::{Member, Planned, Presence};
-use crate::policy::overview::silence_kind::SLOW_FILES;
-use crate::policy::overview::silence_kind::SilenceKind::{self, Unproven};
+use crate::policy::silence::Complaint;
+use crate::policy::silence::Silence;
+use crate::policy::silence::SilenceKind::{self, Unproven};
 use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::{Follow, NodeName, Role};
 
@@ -22,15 +23,12 @@ use crate::types::{Follow, NodeName, Role};
 const STRAY: Duration = Duration::from_millis(500);
 
 /// Gathers the overview. The servers get two thirds of the time, so that the caller can still tell who did not answer.
-///
-/// # Errors
-/// When Pacemaker's tools cannot read the CIB.
 pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
     gather_with_lags(snapshot, definition, deadline).map(|(overview, _)| overview)
 }
 
 /// The same, with what the primary says of its standbys' lag.
-pub(crate) fn gather_with_lags(
+pub fn gather_with_lags(
     snapshot: &Snapshot,
     definition: &Definition,
     deadline: Deadline,
@@ -96,9 +94,9 @@ fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(
 /// A server that refuses this node's login, or whose name this node cannot resolve, may be perfectly well.
 fn read_portraits(answers: Vec<(NodeName, Result<Answer, Silence>)>) -> Vec<(NodeName, Result<Server, Silence>)> {
     let read = |answer| match answer {
-        Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned())),
+        Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".into())),
         Err(it @ Silence::NoAnswer(_)) if it.is_refusal() || it.kind() == SilenceKind::NotResolved => {
-            Err(Silence::NotAsked(format!("{}; see pgbaton doctor", it.why())))
+            Err(Silence::NotAsked(Complaint::new(it.kind(), format!("{}; see pgbaton doctor", it.why()))))
         }
         Err(silence) => Err(silence),
     };
@@ -106,19 +104,12 @@ fn read_portraits(answers: Vec<(NodeName, Result<Answer, Silence>)>) -> Vec<(Nod
 }
 
 /// The same without asking any server.
-///
-/// # Errors
-/// As [`gather`].
 pub fn without_servers(from: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
     with_status(from, definition, scheduler::status(&from.cib, definition, deadline)?)
 }
 
 /// The same with Pacemaker's present status, for which no copy of the CIB is made.
-pub(crate) fn from_pacemaker(
-    from: &Snapshot,
-    definition: &Definition,
-    deadline: Deadline,
-) -> Result<Overview, ClusterError> {
+pub fn from_pacemaker(from: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
     if from.source != Source::Live {
         return without_servers(from, definition, deadline);
     }
@@ -140,7 +131,6 @@ fn with_status(from: &Snapshot, definition: &Definition, status: Status) -> Resu
 
 /// Runs statements on the servers of these nodes, all at once. Where only replication is let in, `IDENTIFY_SYSTEM` and
 /// `SHOW name` are answered. It returns in time even if this node's disk hangs.
-#[must_use]
 pub fn ask(
     overview: &Overview,
     members: &[&Member],
@@ -160,7 +150,6 @@ pub enum Way {
 }
 
 /// Like [`ask`], in the given way.
-#[must_use]
 pub fn ask_by(
     way: Way,
     overview: &Overview,
@@ -185,14 +174,14 @@ pub fn ask_by(
                 Some(host) => allowing_for_lookup(&host, deadline, question),
                 None => question(),
             }
-            .map_err(Silence::of)
+            .map_err(Silence::from)
         };
         let work = move || instance(source, &definition).and_then(ask);
         (member.name.clone(), Background::begin(work))
     };
     let begun: Vec<_> = members.iter().map(begin).collect();
     let end = Deadline::after(deadline.remaining() + Duration::from_millis(200));
-    let stuck = || Err(Silence::NotAsked(SLOW_FILES.to_owned()));
+    let stuck = || Err(Complaint::slow_files().into());
     begun.into_iter().map(|(node, answer)| (node, answer.wait(end).unwrap_or_else(stuck))).collect()
 }
 
@@ -203,9 +192,6 @@ fn awaits_departure(overview: &Overview, member: &Member) -> bool {
 }
 
 /// The local instance, if this user can run its programs. Never for a file, whose parameters could name any program.
-///
-/// # Errors
-/// Why not.
 pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Silence> {
     let instance = Instance::new(&definition.parameters(), &definition.resource);
     let is_owner = || instance.owner().is_ok_and(|owner| owner.uid() == nix::unistd::geteuid().as_raw());
@@ -215,17 +201,18 @@ pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Sil
         _ if !is_root() && !is_owner() => "that needs root",
         _ => return Ok(instance),
     };
-    Err(Silence::NotAsked(why.to_owned()))
+    Err(Silence::NotAsked(why.into()))
 }
 
 pub(super) fn route(instance: &Instance, host: Option<&str>, limit: Deadline) -> Result<Route, Silence> {
     if let Some(host) = host {
-        let unread = |why| Silence::NotAsked(if limit.has_passed() { SLOW_FILES.to_owned() } else { why });
+        let unread =
+            |why: String| Silence::NotAsked(if limit.has_passed() { Complaint::slow_files() } else { why.into() });
         return Ok(Route::upstream(instance, limit).map_err(unread)?.to(instance, host, limit));
     }
     Route::local(instance).ok_or_else(|| match pidfile::unreadable(instance) {
-        Some(why) => Silence::NotAsked(why),
-        None => Silence::NoAnswer("the server does not run".to_owned()),
+        Some(why) => Silence::NotAsked(why.into()),
+        None => Silence::NoAnswer("the server does not run".into()),
     })
 }
 
@@ -233,23 +220,22 @@ pub(super) fn route(instance: &Instance, host: Option<&str>, limit: Deadline) ->
 fn allowing_for_lookup(
     host: &str,
     deadline: Deadline,
-    question: impl FnOnce() -> Result<Answer, String>,
-) -> Result<Answer, String> {
+    question: impl FnOnce() -> Result<Answer, Complaint>,
+) -> Result<Answer, Complaint> {
     let host = host.to_owned();
     let lookup = Background::begin(move || {
         addresses_of(&host, deadline);
         deadline.remaining()
     });
     match question() {
-        Err(why) if SilenceKind::of(&why) == SilenceKind::Timeout => {
-            Err(unanswered(lookup.wait(deadline).unwrap_or_default()))
+        Err(why) if why.kind == SilenceKind::Timeout => {
+            Err(Complaint::unanswered(lookup.wait(deadline).unwrap_or_default()))
         }
         answer => answer,
     }
 }
 
 /// Reads it. Private attributes exist only in a running cluster.
-#[must_use]
 pub fn gather_published(snapshot: &Snapshot, resource: &str, deadline: Deadline) -> Published {
     let (cluster, cib) = (&Cluster::new(resource), &snapshot.cib);
     let record = cib.durable(cluster).ok().and_then(|durable| durable.record);

@@ -14,7 +14,7 @@ use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName};
 
 /// The time limit for one query, to the server or to the cluster.
-pub(crate) const QUESTION: Duration = Duration::from_secs(2);
+pub const QUESTION: Duration = Duration::from_secs(2);
 
 /// Looks at the other nodes.
 #[derive(Debug)]
@@ -26,7 +26,6 @@ pub struct Peers<'a> {
 
 impl<'a> Peers<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self { node, cluster: &node.cluster, deadline: node.deadline }
     }
@@ -67,11 +66,11 @@ impl<'a> Peers<'a> {
 
 /// The names of the standbys at most `but_for` bytes behind `end`. Receivers choose their own names; in the end only a
 /// node with a promotion score counts.
-pub(crate) fn names_of_close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<String> {
+pub fn names_of_close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<String> {
     close_standbys(connected, end, but_for).iter().map(ToString::to_string).collect()
 }
 
 /// The WAL receiver as the connected standby of node `name`.
-pub(crate) fn connected_as(name: NodeName, receiver: &Receiver) -> Connected {
+pub fn connected_as(name: NodeName, receiver: &Receiver) -> Connected {
     Connected { name, state: receiver.state, flushed: receiver.flushed, replayed: receiver.replayed }
 }

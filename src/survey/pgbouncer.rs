@@ -9,7 +9,7 @@ use crate::policy::overview::definition::Definition;
 use crate::sys::{Deadline, each_concurrently};
 
 /// Asks all at once. `None` without the parameter.
-pub(crate) fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Option<Poolers> {
+pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Option<Poolers> {
     let parameters = Some(definition.parameters()).filter(|it| it.has_pgbouncer())?;
     let addresses = cluster::address::ips_of_primary(&snapshot.cib, definition);
     let answers = parameters.pgbouncer().map_err(|error| error.to_string()).and_then(|endpoints| {

@@ -34,7 +34,7 @@ const INDEXES: &str = "select collprovider as provider, min(indexrelid::regclass
 type Answers = Vec<(NodeName, Known<Answer>)>;
 
 /// `None` without a primary. `other` is the other site, if that is to take over.
-pub(crate) fn gather(facts: &Facts, other: Option<&Other>, deadline: Deadline) -> Option<PlannedMove> {
+pub fn gather(facts: &Facts, other: Option<&Other>, deadline: Deadline) -> Option<PlannedMove> {
     let overview = &facts.overview;
     let primary = overview.serving()?;
     let major = overview.server(&primary.name).map_or(0, |server| major(&server.version));
@@ -85,7 +85,7 @@ fn ask(overview: &Overview, members: &[&Member], statements: &[String], deadline
 fn ask_other_site(overview: &Overview, other: &Other, statements: &[String], deadline: Deadline) -> Known<Answer> {
     let instance = overview::instance(overview.source, &overview.definition).map_err(|it| it.why().to_owned())?;
     let statements: Vec<_> = statements.iter().map(String::as_str).collect();
-    Client::new(&instance, deadline)?.ask(&other.endpoint, SQL, &statements, deadline)
+    Ok(Client::new(&instance, deadline)?.ask(&other.endpoint, SQL, &statements, deadline)?)
 }
 
 fn logical_slots(answer: &Answer, major: u32) -> Known<Vec<String>> {

@@ -6,18 +6,19 @@ use super::directory::Directory;
 use super::node::{Node, ONE_LOOK};
 use crate::instance::files::control;
 use crate::instance::process::processes;
-use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::supervisor;
 use crate::instance::server::observe;
 use crate::instance::wal::reach;
 use crate::instance::{Instance, Session, position};
 use crate::policy::election::ballots::{VoteSource, vote_source};
 use crate::policy::lifecycle::promote::is_done;
+use crate::policy::rejoin::marker::Stage;
 use crate::sys::Deadline;
 use crate::types::{Position, Role, State, Vote};
 
 /// How long a node waits for the position of its own instance. Another node's recovery may be waiting for this
 /// notification to end; the election's own timeout spans all attempts.
-pub(crate) const ONE_ATTEMPT: Duration = Duration::from_secs(15);
+pub const ONE_ATTEMPT: Duration = Duration::from_secs(15);
 
 /// Finds this instance's WAL position.
 #[derive(Debug)]
@@ -29,7 +30,6 @@ pub struct Positions<'a> {
 
 impl<'a> Positions<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self { instance: &node.instance, deadline: node.deadline, directory: Directory::new(node) }
     }
@@ -49,7 +49,7 @@ impl<'a> Positions<'a> {
             if !processes::is_running(self.instance) && self.directory.holds_nothing() {
                 return (Vote::Void, false);
             }
-            if matches!(supervisor::rejoining(self.instance), Ok(Rejoining::UnderWay(_))) {
+            if matches!(supervisor::rejoining(self.instance), Ok(Stage::UnderWay(_))) {
                 let at_least = position::vote_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
                 let why = "it is about to be rewound or cloned, and the worker for that has not exited".to_owned();
                 return (Vote::Unknown { why, at_least }, true);

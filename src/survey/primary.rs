@@ -23,41 +23,31 @@ pub struct Primaries<'a> {
 
 impl<'a> Primaries<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self { node, cluster: &node.cluster, deadline: node.deadline, site: None }
     }
 
     /// At a standby site, the other site counts as promoted while it writes the adopted timeline.
-    pub(crate) fn at(self, site: Option<&'a StandbySite>) -> Self {
+    pub fn at(self, site: Option<&'a StandbySite>) -> Self {
         Self { site, ..self }
     }
 
     /// The record of the other site, if it counts as promoted.
-    pub(crate) fn other_site(&self) -> Option<&'a Record> {
+    pub fn other_site(&self) -> Option<&'a Record> {
         self.site?.followed().map(|(_, record)| record)
     }
 
     /// The nodes that Pacemaker has promoted.
-    ///
-    /// # Errors
-    /// When the cluster's status cannot be read.
     pub fn promoted_nodes(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
         members::promoted(self.cluster, deadline)
     }
 
     /// The records of all nodes that publish that they are a primary, including this one.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer, or a record is in a newer format.
     pub fn all_published(&self, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
         record::published(self.cluster, deadline)
     }
 
     /// Like [`Self::all_published`], but a record of `own` in a newer format is left out.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer, or another node's record is in a newer format.
     pub fn all_published_unless_newer_of(
         &self,
         own: &NodeName,
@@ -67,7 +57,6 @@ impl<'a> Primaries<'a> {
     }
 
     /// Whether `node` is a running primary that has been reloaded, and is to be promoted a second time.
-    #[must_use]
     pub fn is_reloaded(&self, node: &str) -> bool {
         let deadline = self.deadline.at_most(STEP);
         let scores = scores::read(self.cluster, deadline).unwrap_or_default();
@@ -84,9 +73,6 @@ impl<'a> Primaries<'a> {
 
     /// Whether Pacemaker has promoted `node`. Published attributes may be stale, and no data may be overwritten for a
     /// primary that the cluster does not have.
-    ///
-    /// # Errors
-    /// When the cluster's status cannot be read.
     pub fn is_promoted(&self, node: &NodeName) -> Result<bool, Failure> {
         if let Some(record) = self.other_site() {
             return Ok(record.primary == *node);

@@ -12,7 +12,7 @@ use crate::sys::{Deadline, concurrently};
 use crate::types::{Failure, NodeName, Position, Timeline};
 
 /// The time limit for one short cluster query or write.
-pub(crate) const STEP: Duration = Duration::from_secs(1);
+pub const STEP: Duration = Duration::from_secs(1);
 
 /// Reads ballots and what is on record.
 #[derive(Debug)]
@@ -23,16 +23,12 @@ pub struct Records<'a> {
 
 impl<'a> Records<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self { cluster: &node.cluster, deadline: node.deadline }
     }
 
     /// What is on record. Includes the timelines reserved on each node if one of `timelines` is older than the last
     /// primary's.
-    ///
-    /// # Errors
-    /// When those reservations cannot be read.
     pub fn on_record_for(
         &self,
         durable: &Durable,
@@ -49,9 +45,8 @@ impl<'a> Records<'a> {
     /// Whether this node is the last primary, disqualified itself after coming back alone, and all other nodes are back
     /// now.
     ///
-    /// # Errors
-    /// When the running standbys or their attributes cannot be read. They are read only if the first two conditions
-    /// hold.
+    /// Fails when the running standbys or their attributes cannot be read. They are read only if the first two
+    /// conditions hold.
     pub fn may_reinstate_itself(
         &self,
         own: &NodeName,
@@ -69,9 +64,6 @@ impl<'a> Records<'a> {
     }
 
     /// Whether the last primary has reported, or may still report, a position that covers the absent standbys.
-    ///
-    /// # Errors
-    /// When the ballots cannot be read.
     pub fn last_primary_covers_absent(
         &self,
         own: (&NodeName, Option<Position>),
@@ -85,25 +77,16 @@ impl<'a> Records<'a> {
     }
 
     /// What every node has published for an election.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
     pub fn ballots(&self) -> Result<Ballots, Failure> {
         ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)
     }
 
     /// The promotion scores.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
     pub fn scores(&self) -> Result<Scores, Failure> {
         scores::read(self.cluster, self.deadline).map_err(Failure::of)
     }
 
     /// What is on record, for a decision that cannot do without it.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
     pub fn required_durable(&self) -> Result<Durable, Failure> {
         safety_records::read(self.cluster, self.deadline).map_err(Failure::of)
     }

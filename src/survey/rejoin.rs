@@ -7,12 +7,12 @@ use super::primary::Primaries;
 use crate::cluster::{Cluster, record, wal_retention};
 use crate::instance::files::{control, data_directory, promise, settings};
 use crate::instance::other_site::Client;
-use crate::instance::rejoin::{Found, Marker, marker};
+use crate::instance::rejoin::{Found, marker};
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session, position};
 use crate::policy::rejoin::attempt::{Attempted, Facts, Progress, is_futile, may_be_behind};
 use crate::policy::rejoin::plan::{Plan, Work};
-use crate::policy::rejoin::standing::{OwnWal, Reference, Standing, Trouble, diagnose, standing_with, too_far_behind};
+use crate::policy::rejoin::standing::{OwnWal, Reference, Standing, Trouble, diagnose, standing, too_far_behind};
 use crate::policy::site::facts::StandbySite;
 use crate::sys::Deadline;
 use crate::types::{Failure, History, Lsn, NodeName, Record, Rejoin, Timeline};
@@ -30,7 +30,6 @@ pub struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self {
             node,
@@ -43,18 +42,13 @@ impl<'a> Comparison<'a> {
     }
 
     /// The same at a standby site: see [`Primaries::at`].
-    pub(crate) fn at(self, site: Option<&'a StandbySite>) -> Self {
+    pub fn at(self, site: Option<&'a StandbySite>) -> Self {
         Self { primaries: self.primaries.at(site), site, ..self }
     }
 
     /// Whether a rewound instance can never become consistent with the current primary. If so, returns the history of
     /// the source it was rewound from, and how far it may have replayed.
-    pub fn is_futile(&self, done: &Marker) -> Fact<Option<(History, Lsn)>> {
-        self.futility(&done.into())
-    }
-
-    /// [`Self::is_futile`] for a plan.
-    pub(crate) fn futility(&self, done: &Plan) -> Fact<Option<(History, Lsn)>> {
+    pub fn is_futile(&self, done: &Plan) -> Fact<Option<(History, Lsn)>> {
         let Work::Rewind(rewind) = &done.work else { return Ok(None) };
         let Some(primary) = self.primaries.promoted()? else { return Ok(None) };
         let judged = || {
@@ -73,22 +67,14 @@ impl<'a> Comparison<'a> {
     }
 
     /// The facts for deciding on another attempt to rewind or clone.
-    ///
-    /// # Errors
-    /// When the parameter `rejoin` is invalid.
-    pub fn attempt_facts(&self, marker: &Marker, primary: Option<&Record>) -> Result<Facts, Failure> {
-        self.facts_for_attempt(&marker.into(), primary)
-    }
-
-    /// [`Self::attempt_facts`] for a plan.
-    pub(crate) fn facts_for_attempt(&self, plan: &Plan, primary: Option<&Record>) -> Result<Facts, Failure> {
+    pub fn attempt_facts(&self, plan: &Plan, primary: Option<&Record>) -> Result<Facts, Failure> {
         // What an administrator has asked for is finished whatever the parameter says.
         let rejoin = if plan.work.is_requested() { Rejoin::Clone } else { self.node.parameters.rejoin()? };
         Ok(self.facts_if(plan, primary, rejoin))
     }
 
     /// The same as if the parameter `rejoin` had this value.
-    pub(crate) fn facts_if(&self, plan: &Plan, primary: Option<&Record>, rejoin: Rejoin) -> Facts {
+    pub fn facts_if(&self, plan: &Plan, primary: Option<&Record>, rejoin: Rejoin) -> Facts {
         let progress = match marker::find(plan, self.instance.data_directory()) {
             Found::Same => Progress::of(&plan.work),
             Found::Nothing => Progress::Missing,
@@ -100,12 +86,7 @@ impl<'a> Comparison<'a> {
 
     /// What still keeps this instance from following after an attempt. Its own files alone do not show that it is too
     /// far behind.
-    pub fn after_attempt(&self, old: &Marker, primary: &Record) -> Fact<Option<Trouble>> {
-        self.trouble_after(&old.into(), primary)
-    }
-
-    /// [`Self::after_attempt`] for a plan.
-    pub(crate) fn trouble_after(&self, old: &Plan, primary: &Record) -> Fact<Option<Trouble>> {
+    pub fn trouble_after(&self, old: &Plan, primary: &Record) -> Fact<Option<Trouble>> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let behind = || {
             // A rewound instance may not be consistent yet.
@@ -161,7 +142,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn standing_to(&self, own: &OwnWal, primary: &Record) -> Standing {
-        standing_with(own, &Reference::of(primary), promise::timeline_by_hand(self.instance))
+        standing(own, &Reference::of(primary), promise::timeline_by_hand(self.instance))
     }
 
     fn compare_stopped(&self, primary: &Record) -> Result<Option<Trouble>, String> {
@@ -187,9 +168,6 @@ impl<'a> Comparison<'a> {
     }
 
     /// What keeps a running standby from following `primary`, including being too far behind.
-    ///
-    /// # Errors
-    /// When the control file, the timeline history, the WAL or the primary's published oldest WAL cannot be read.
     pub fn of_running(
         &self,
         session: &Session,
@@ -217,9 +195,6 @@ impl<'a> Comparison<'a> {
 
     /// Whether WAL from `end` on is no longer available on the primary, which publishes its oldest WAL while a cluster
     /// node is not connected.
-    ///
-    /// # Errors
-    /// When that attribute cannot be read.
     pub fn too_far_behind(&self, primary: &NodeName, end: Lsn, deadline: Deadline) -> Result<Option<Trouble>, Failure> {
         let leader = self.site.and_then(|site| site.leader.as_ref()).map(|(leader, _)| leader);
         let leader = leader.filter(|leader| Some(*leader) != self.cluster.given_name());

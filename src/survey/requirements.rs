@@ -24,7 +24,7 @@ use crate::sys::{Deadline, Ownership, Program};
 use crate::types::{Conninfo, ExitCode, Failure, Follow, NodeName, SharedHba, hba};
 
 /// All problems with the instance. Its settings are read only if nothing else is wrong.
-pub(crate) fn all_complaints(node: &Node, session: Option<&Session>) -> Vec<Failure> {
+pub fn all_complaints(node: &Node, session: Option<&Session>) -> Vec<Failure> {
     let mut failures = complaints_of_start(node);
     failures.extend(node.parameters.follow().ok().and_then(|follow| complaint_of_follow(node, follow)));
     failures.extend(complaint_of_owner(node));
@@ -69,7 +69,7 @@ fn complaint_of_shared_hba(node: &Node) -> Option<Failure> {
 }
 
 /// The problems with the installation and the names.
-pub(crate) fn complaints_of_start(node: &Node) -> Vec<Failure> {
+pub fn complaints_of_start(node: &Node) -> Vec<Failure> {
     let installed = |text: String| Failure::new(ExitCode::NotInstalled, text);
     let arguments = |text: &str| Failure::new(ExitCode::Arguments, text);
     let mut failures: Vec<Failure> =
@@ -105,7 +105,7 @@ fn complaint_of_sync(node: &Node) -> Option<String> {
 }
 
 /// Whether the agent's role lacks what `sync` needs.
-pub(crate) fn complaint_of_privileges(node: &Node, session: &Session) -> Option<Failure> {
+pub fn complaint_of_privileges(node: &Node, session: &Session) -> Option<Failure> {
     Wish::is_demanded(&node.parameters).then_some(())?;
     let may = sync::may_set(session, node.deadline.at_most(ONE_LOOK)).unwrap_or(true);
     (!may).then(|| Failure::new(ExitCode::NotInstalled, complaint_of_role()))
@@ -137,7 +137,7 @@ fn complaint_of_names(node: &Node) -> Option<Failure> {
 }
 
 /// The problems with these settings, read from the configuration files.
-pub(crate) fn complaints_of_settings(node: &Node, names: &[&'static str]) -> Vec<Failure> {
+pub fn complaints_of_settings(node: &Node, names: &[&'static str]) -> Vec<Failure> {
     match settings::read(&node.instance, names, node.deadline) {
         Ok(settings) => complaints_of(node, &settings),
         Err(error) => vec![Failure::new(ExitCode::NotInstalled, error.to_string())],
@@ -145,7 +145,7 @@ pub(crate) fn complaints_of_settings(node: &Node, names: &[&'static str]) -> Vec
 }
 
 /// The problems with these values.
-pub(crate) fn complaints_of(node: &Node, settings: &Settings) -> Vec<Failure> {
+pub fn complaints_of(node: &Node, settings: &Settings) -> Vec<Failure> {
     match streaming_name(node, settings) {
         Ok(node) => {
             complaints(settings, &node).into_iter().map(|text| Failure::new(ExitCode::NotInstalled, text)).collect()
@@ -202,10 +202,10 @@ fn complaint_of_socket(node: &Node) -> Option<Failure> {
 }
 
 /// A line with the cause and the cure; `None` if all is well.
-pub(crate) type Advice = Fact<Option<String>>;
+pub type Advice = Fact<Option<String>>;
 
 /// What keeps the agent from logging in to the running server.
-pub(crate) fn advice_on_login(node: &Node) -> Advice {
+pub fn advice_on_login(node: &Node) -> Advice {
     if !processes::is_running(&node.instance) {
         return Err(unknown("the server does not run"));
     }
@@ -218,12 +218,12 @@ pub(crate) fn advice_on_login(node: &Node) -> Advice {
 }
 
 /// What weakens synchronous commits.
-pub(crate) fn advice_on_commits(node: &Node, session: &Session) -> Advice {
+pub fn advice_on_commits(node: &Node, session: &Session) -> Advice {
     Ok(super::sync::warning(node, session, &Warning::default(), node.deadline)?.text)
 }
 
 /// Warns of a `pg_hba.conf` that lets the node stream from itself.
-pub(crate) fn advice_on_hba(node: &Node) -> Advice {
+pub fn advice_on_hba(node: &Node) -> Advice {
     let file = settings::hba_file(&node.instance, node.deadline);
     let (path, text) = file.ok_or_else(|| unknown("pg_hba.conf cannot be read"))?;
     let deadline = node.deadline.at_most(ONE_LOOK);
@@ -249,7 +249,7 @@ pub(crate) fn advice_on_hba(node: &Node) -> Advice {
 }
 
 /// The server runs without these programs, but a node cannot rejoin. Some distributions package them separately.
-pub(crate) fn advice_on_programs(node: &Node) -> Option<String> {
+pub fn advice_on_programs(node: &Node) -> Option<String> {
     let missing = ["pg_waldump", "pg_rewind", "pg_basebackup"].map(|name| node.instance.program(name));
     let missing = missing.iter().find(|path| !path.is_file())?.display();
     Some(format!(
@@ -259,7 +259,7 @@ pub(crate) fn advice_on_programs(node: &Node) -> Option<String> {
 }
 
 /// Programs that would not start this data directory, now or once another version is installed.
-pub(crate) fn advice_on_version(node: &Node) -> Option<String> {
+pub fn advice_on_version(node: &Node) -> Option<String> {
     let (major, bindir) = (data_directory::major_version(&node.instance)?, &node.parameters.bindir);
     let own = installation::suses_programs(major);
     if bindir == Path::new("/usr/bin") && own.is_dir() {
@@ -277,7 +277,7 @@ pub(crate) fn advice_on_version(node: &Node) -> Option<String> {
 }
 
 /// Warns of a fixed upstream among the `nodes`: `pg_basebackup -R` writes the node that it copied from.
-pub(crate) fn advice_on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Advice {
+pub fn advice_on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Advice {
     if node.parameters.follow() != Ok(Follow::Conninfo) {
         return Ok(None);
     }
@@ -310,19 +310,19 @@ fn only_host(conninfo: &Conninfo) -> Option<&str> {
 }
 
 /// A host's name and its addresses. A loopback address names no node: it may be that of a proxy on each.
-pub(crate) fn aliases(host: &str, deadline: Deadline) -> Vec<String> {
+pub fn aliases(host: &str, deadline: Deadline) -> Vec<String> {
     let is_loopback = |address: &String| address.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     let addresses = addresses_of(host, deadline).into_iter().filter(|address| !is_loopback(address));
     addresses.chain([host.to_ascii_lowercase()]).collect()
 }
 
 /// `primary_conninfo` as the files have it.
-pub(crate) fn conninfo(node: &Node) -> Fact<Conninfo> {
+pub fn conninfo(node: &Node) -> Fact<Conninfo> {
     setting(node, "primary_conninfo")?.parse().map_err(unknown)
 }
 
 /// Warns of local-only listening, which goes unnoticed on a standby because it only connects to others.
-pub(crate) fn advice_on_listening(node: &Node) -> Advice {
+pub fn advice_on_listening(node: &Node) -> Advice {
     let addresses = setting(node, "listen_addresses")?;
     Ok(is_local(&addresses).then(|| {
         format!(
@@ -333,7 +333,7 @@ pub(crate) fn advice_on_listening(node: &Node) -> Advice {
 }
 
 /// Warns of a data directory beside which nothing can be written.
-pub(crate) fn advice_on_parent(node: &Node) -> Advice {
+pub fn advice_on_parent(node: &Node) -> Advice {
     let may = promise::may_write_beside(&node.instance, node.deadline).map_err(unknown)?;
     let owner = node.instance.configured_owner().map_err(unknown)?;
     let parent = node.instance.data_directory().parent().unwrap_or(Path::new("/")).display();

@@ -6,15 +6,15 @@ use crate::policy::doctor::facts::{Known, get};
 use crate::policy::overview::definition::Pairs;
 use crate::sys::{Deadline, Program, read_text};
 
-pub(crate) const DEFAULT_WATCHDOG: &str = "/dev/watchdog";
+pub const DEFAULT_WATCHDOG: &str = "/dev/watchdog";
 
 /// Debian's is not in `/etc/sysconfig`.
-pub(crate) fn file() -> &'static str {
+pub fn file() -> &'static str {
     let (usual, debians) = ("/etc/sysconfig/sbd", "/etc/default/sbd");
     if Path::new(usual).exists() || !Path::new(debians).exists() { usual } else { debians }
 }
 
-pub(crate) fn configuration() -> Known<Pairs> {
+pub fn configuration() -> Known<Pairs> {
     let text = read_text(file());
     text.map(|text| variables(&text)).map_err(|error| format!("cannot read SBD's configuration: {error}"))
 }
@@ -27,16 +27,16 @@ pub(super) fn variables(text: &str) -> Pairs {
     pairs.map(|(name, value)| (name.trim().to_owned(), value.trim().trim_matches(['"', '\'']).to_owned())).collect()
 }
 
-pub(crate) fn watchdog(configuration: &Pairs) -> &str {
+pub fn watchdog(configuration: &Pairs) -> &str {
     Some(get(configuration, "SBD_WATCHDOG_DEV")).filter(|it| !it.is_empty()).unwrap_or(DEFAULT_WATCHDOG)
 }
 
-pub(crate) fn disks(configuration: &Pairs) -> Vec<String> {
+pub fn disks(configuration: &Pairs) -> Vec<String> {
     get(configuration, "SBD_DEVICE").split(';').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
 }
 
 /// The seconds of the watchdog, and `msgwait`, by a disk's header.
-pub(crate) fn header(disk: &str, deadline: Deadline) -> Known<(u64, u64)> {
+pub fn header(disk: &str, deadline: Deadline) -> Known<(u64, u64)> {
     let header = Program::in_path("sbd").args(["-d", disk, "dump"]).run(deadline).map_err(|error| error.to_string())?;
     let seconds = |name: &str| {
         let line = header.lines().find(|line| line.starts_with(&format!("Timeout ({name})")));
@@ -55,7 +55,7 @@ pub(super) fn in_effect(deadline: Deadline) -> Known<Pairs> {
 }
 
 /// Whether this watchdog is the kernel's `softdog`. `/dev/watchdog` is another name of the first.
-pub(crate) fn is_software(watchdog: &str) -> bool {
+pub fn is_software(watchdog: &str) -> bool {
     let device = Path::new(watchdog).canonicalize().unwrap_or_default();
     let name = device.file_name().unwrap_or_default().to_string_lossy();
     let name = if name == "watchdog" { "watchdog0" } else { &name };

@@ -18,7 +18,7 @@ use crate::types::{Conninfo, Failure, Role, State};
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The state of a server that has not failed.
-pub(crate) enum Observed {
+pub enum Observed {
     /// No server process runs.
     Stopped,
     /// A recovery outlasts the observation.
@@ -28,7 +28,7 @@ pub(crate) enum Observed {
 }
 
 /// Observes the server, and gives a transient state a moment to pass.
-pub(crate) fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed, Failure> {
+pub fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed, Failure> {
     let instance = &node.instance;
     let patience = node.deadline.at_most(PATIENCE);
     let mut pace = Pace::up_to(Duration::from_millis(100));
@@ -59,18 +59,18 @@ pub(crate) fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed,
 }
 
 /// Whether a recovery has worked since `watch` last looked, or receives WAL.
-pub(crate) fn recovery_makes_progress(instance: &Instance, watch: &mut Watch) -> bool {
+pub fn recovery_makes_progress(instance: &Instance, watch: &mut Watch) -> bool {
     watch.has_worked() || progress::streams_by_title(instance) == Some(true)
 }
 
 /// What a standby reports about receiving and replaying WAL.
-pub(crate) fn following_of(node: &Node, session: &Session, deadline: Deadline) -> Fact<Following> {
+pub fn following_of(node: &Node, session: &Session, deadline: Deadline) -> Fact<Following> {
     upstream::following(session, node.name().ok().as_ref(), deadline)
         .map_err(|error| Unknown(format!("cannot read the replication state of this standby: {error}")))
 }
 
 /// The condition of a standby's replay. The cause of a pause is looked for only if replay is paused.
-pub(crate) fn replay_condition(
+pub fn replay_condition(
     instance: &Instance,
     following: &Following,
     session: &Session,
@@ -86,7 +86,7 @@ pub(crate) fn replay_condition(
 }
 
 /// Why a standby does not stream. No connection is tried: an election may be waiting for this monitor to end.
-pub(crate) fn interruption_of_stream(instance: &Instance, session: &Session, deadline: Deadline) -> Interruption {
+pub fn interruption_of_stream(instance: &Instance, session: &Session, deadline: Deadline) -> Interruption {
     const NAME: &str = "primary_conninfo";
     // A role without pg_read_all_settings does not see it.
     let text = session.settings(&[NAME], deadline).ok().and_then(|mut found| found.remove(NAME));

@@ -9,7 +9,7 @@ use crate::sys::server_log::formats::{self, Record, without_sqlstate};
 
 /// A line is read in one format only, because an application's text may look like another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub enum Format {
     Text,
     Csv,
     Json,

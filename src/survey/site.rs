@@ -18,8 +18,9 @@ use crate::policy::change::hba::for_clients_only_in;
 use crate::policy::doctor::facts::Sites;
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::Definition;
-use crate::policy::overview::facts::{Silence, Source};
+use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::Member;
+use crate::policy::silence::{Complaint, Silence};
 use crate::policy::site::adoption::{Known, is_second_writer, judge};
 use crate::policy::site::facts::{Judged, Other, Site, StandbySite, View, complaint, several_primaries, spokesman};
 use crate::sys::{Deadline, in_time};
@@ -30,15 +31,15 @@ const ANSWER: Duration = Duration::from_secs(3);
 
 /// This site in the CIB of one moment.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub struct Reading {
     cib: Cib,
-    pub(crate) definition: Definition,
-    pub(crate) site: Site,
-    pub(crate) durable: Durable,
+    pub definition: Definition,
+    pub site: Site,
+    pub durable: Durable,
 }
 
 /// Reads the ticket and the records.
-pub(crate) fn read(node: &Node) -> Fact<Reading> {
+pub fn read(node: &Node) -> Fact<Reading> {
     let cib = Cib::query(node.deadline).map_err(unknown)?;
     let definition = cib.definition(node.cluster.resource());
     let definition = definition.ok_or_else(|| unknown(ClusterError::Output("cibadmin --query")))?;
@@ -51,7 +52,7 @@ fn unknown(error: ClusterError) -> Unknown {
 }
 
 /// What an action needs to know at a standby site; `None` if this is none.
-pub(crate) fn standby_site(node: &Node) -> Fact<Option<StandbySite>> {
+pub fn standby_site(node: &Node) -> Fact<Option<StandbySite>> {
     let Reading { cib, definition, site, durable } = read(node)?;
     if !site.lacks_ticket() {
         return Ok(None);
@@ -76,12 +77,12 @@ pub(crate) fn standby_site(node: &Node) -> Fact<Option<StandbySite>> {
         return Err(Unknown("not following the other site yet: another node here may have the database".to_owned()));
     }
     let leader = site.leader(&status).and_then(|name| status.member(name.as_str()));
-    let other = judged(&node.instance, &durable, node.deadline.at_most(ANSWER));
+    let other = judged(&node.instance, &durable, node.deadline.at_most(ANSWER)).map_err(String::from);
     Ok(Some(StandbySite { leader: leader.map(|it| (it.name.clone(), it.address.clone())), durable, other }))
 }
 
 /// Asks the other site, and judges it. This node's files add what a record that was erased no longer says.
-fn judged(instance: &Instance, durable: &Durable, deadline: Deadline) -> Result<Judged, String> {
+fn judged(instance: &Instance, durable: &Durable, deadline: Deadline) -> Result<Judged, Complaint> {
     let recorded = Known::of(durable);
     let system = recorded.system.or_else(|| Some(control::read(instance, deadline).ok()?.system));
     let own = promise::own_timeline(instance).filter(|_| system.is_some());
@@ -95,15 +96,16 @@ fn judged(instance: &Instance, durable: &Durable, deadline: Deadline) -> Result<
 }
 
 /// The server of the other site that is seen to take writes on this database.
-pub(crate) fn second_writer(node: &Node, durable: &Durable, patience: Duration) -> Fact<Option<Other>> {
+pub fn second_writer(node: &Node, durable: &Durable, patience: Duration) -> Fact<Option<Other>> {
     let client = Client::new(&node.instance, node.deadline.at_most(ONE_LOOK));
-    let answers = client.and_then(|client| client.identify_all(node.deadline.at_most(patience)));
+    let answers =
+        client.map_err(Complaint::from).and_then(|client| client.identify_all(node.deadline.at_most(patience)));
     let answers = answers.map_err(|why| Unknown(format!("the other site does not answer: {why}")))?;
     Ok(answers.into_iter().find(|other| is_second_writer(&Known::of(durable), &other.server)))
 }
 
 /// The system identifier and the major version of the server that answers for the other site.
-pub(crate) fn other_sites_database(instance: &Instance, deadline: Deadline) -> Result<(SystemId, u32), String> {
+pub fn other_sites_database(instance: &Instance, deadline: Deadline) -> Result<(SystemId, u32), String> {
     let client = Client::new(instance, deadline)?;
     let answers = client.identify_all(deadline.at_most(deadline.remaining() / 2))?;
     let other = spokesman(&answers).ok_or("no host is named")?;
@@ -113,7 +115,7 @@ pub(crate) fn other_sites_database(instance: &Instance, deadline: Deadline) -> R
 }
 
 /// For a command: both sites, if there are two. It returns in time even if this node's disk hangs.
-pub(crate) fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Option<View> {
+pub fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Option<View> {
     definition.parameters().has_other_site().then_some(())?;
     let (cluster, source, owned) = (Cluster::new(&definition.resource), snapshot.source, definition.clone());
     let heard = match source {
@@ -121,8 +123,8 @@ pub(crate) fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadl
         Source::Disk | Source::File => BTreeMap::new(),
     };
     let durable = snapshot.cib.durable(&cluster).unwrap_or_default();
-    let ask = move || judged(&overview::instance(source, &owned)?, &durable, deadline).map_err(Silence::of);
-    let stuck = || Err(Silence::NotAsked("this node's own files cannot be read in time".to_owned()));
+    let ask = move || judged(&overview::instance(source, &owned)?, &durable, deadline).map_err(Silence::from);
+    let stuck = || Err(Complaint::slow_files().into());
     Some(View {
         site: site::read(&snapshot.cib, definition),
         other: in_time(deadline, ask).unwrap_or_else(stuck),
@@ -152,11 +154,7 @@ pub(super) fn denied(
 }
 
 /// The rules of the server that answers for the other site. This takes one of the rights for a rewind.
-pub(crate) fn other_sites_hba(
-    snapshot: &Snapshot,
-    definition: &Definition,
-    deadline: Deadline,
-) -> Result<SharedHba, String> {
+pub fn other_sites_hba(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<SharedHba, String> {
     const FILE: &str = "select encode(pg_read_binary_file(current_setting('hba_file')), 'hex') as file";
     let instance = overview::instance(snapshot.source, definition).map_err(|silence| silence.why().to_owned())?;
     let client = Client::new(&instance, deadline)?;
@@ -167,7 +165,7 @@ pub(crate) fn other_sites_hba(
 }
 
 /// The rules for clients that the other site has, and this node lacks.
-pub(crate) fn missing_hba_rules(
+pub fn missing_hba_rules(
     snapshot: &Snapshot,
     definition: &Definition,
     deadline: Deadline,

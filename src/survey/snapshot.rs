@@ -39,9 +39,6 @@ pub enum Unavailable {
 
 impl Snapshot {
     /// Reads the named file, else the running cluster's CIB, else the one that it has left on disk.
-    ///
-    /// # Errors
-    /// When there is none.
     pub fn take(file: Option<&Path>, deadline: Deadline) -> Result<Self, Unavailable> {
         if let Some(file) = file {
             return Ok(Snapshot { cib: read(file).map_err(Unavailable::File)?, source: Source::File, here: None });
@@ -50,14 +47,13 @@ impl Snapshot {
             Ok(cib) => (cib, Source::Live),
             Err(_) if is_shut_out() => return Err(Unavailable::Forbidden),
             Err(error) if !is_down(&error) => return Err(Unavailable::Silent(error)),
-            Err(_) => (read(Path::new(cib::ON_DISK)).map_err(|_| Unavailable::Down)?, Source::Disk),
+            Err(_) => (read(Path::new(crate::cluster::ON_DISK)).map_err(|_| Unavailable::Down)?, Source::Disk),
         };
         Ok(Snapshot { here: here(&cib, deadline), cib, source })
     }
 }
 
 /// Whether this process is root's.
-#[must_use]
 pub fn is_root() -> bool {
     Uid::effective().is_root()
 }

@@ -19,19 +19,19 @@ use crate::types::{History, Position};
 const GLANCE: Duration = Duration::from_secs(1);
 
 /// The timeline that the standby receives, and the end of its replay.
-pub(crate) fn position(following: &Following) -> Option<Position> {
+pub fn position(following: &Following) -> Option<Position> {
     Some(Position { timeline: following.timeline?, end: following.replayed? })
 }
 
 /// The history of the newest timeline beyond the one that is received. A WAL receiver fetches its upstream's histories
 /// whichever timeline it asks for (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c).
-pub(crate) fn newer_history(instance: &Instance, at: Position) -> Option<History> {
+pub fn newer_history(instance: &Instance, at: Position) -> Option<History> {
     let newest = history_files::younger_timelines(instance, at.timeline).into_iter().map(|it| it.timeline).max()?;
     timelines::lineage_of(instance, newest).ok()
 }
 
 /// Whether the standby is stalled, by one look or by its last monitor, for those who may not ask the cluster.
-pub(crate) fn is_stalled(instance: &Instance, following: &Following) -> bool {
+pub fn is_stalled(instance: &Instance, following: &Following) -> bool {
     let hold = following.paused.then_some(Hold::Pause);
     judge(Facts { course: course_by_files(instance, following), hold, idle: None }).is_stalled()
         || marks::is_on(Mark::Stalled, instance)
@@ -48,7 +48,7 @@ fn course_by_files(instance: &Instance, following: &Following) -> Course {
 }
 
 /// What holds replay back, and its progress since the look `before`.
-pub(crate) fn replay(
+pub fn replay(
     instance: &Instance,
     session: &Session,
     following: &Following,

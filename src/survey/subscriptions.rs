@@ -11,7 +11,7 @@ const ENABLED: &str = "select subname || ' in database ' || datname as subscript
     from pg_subscription join pg_database db on db.oid = subdbid where subenabled order by 1";
 
 /// A warning for each that this node's server has. A publisher never sends again what was confirmed to it.
-pub(crate) fn warnings_of_loss(overview: &Overview, node: &NodeName, deadline: Deadline) -> Vec<String> {
+pub fn warnings_of_loss(overview: &Overview, node: &NodeName, deadline: Deadline) -> Vec<String> {
     let asked = Vec::from_iter(overview.status.member(node.as_str()));
     let answer = match ask(overview, &asked, &[ENABLED.to_owned()], deadline).pop() {
         Some((_, Ok(answer))) => answer,

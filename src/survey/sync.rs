@@ -42,7 +42,7 @@ pub fn system(node: &Node, deadline: Deadline) -> Fact<SystemId> {
 
 /// What an unset `sync` means for this server. One node that cannot be named is an obstacle on all: it would never count
 /// as a standby, and so could never be promoted.
-pub(crate) fn default_for(node: &Node, session: &Session, deadline: Deadline) -> Fact<Verdict> {
+pub fn default_for(node: &Node, session: &Session, deadline: Deadline) -> Fact<Verdict> {
     let unknown =
         |why: String| Unknown(format!("cannot see whether the agent is to manage synchronous commits: {why}"));
     let set_by = sync::set_by(session, deadline).map_err(|e| unknown(e.to_string()))?;

@@ -13,7 +13,7 @@ use crate::sys::Deadline;
 use crate::types::{History, Timeline};
 
 /// The time limit for the queries about a timeline.
-pub(crate) const QUESTIONS: Duration = Duration::from_secs(4);
+pub const QUESTIONS: Duration = Duration::from_secs(4);
 
 /// Looks at this instance's timelines.
 #[derive(Debug)]
@@ -26,7 +26,6 @@ pub struct Timelines<'a> {
 
 impl<'a> Timelines<'a> {
     /// For this node.
-    #[must_use]
     pub fn new(node: &'a Node) -> Self {
         Self { node, instance: &node.instance, cluster: &node.cluster, deadline: node.deadline }
     }

@@ -11,7 +11,7 @@ use crate::policy::warnings::{Forewarnings, SlotUse};
 use crate::sys::{Deadline, concurrently};
 use crate::types::NodeName;
 
-pub(crate) fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> Forewarnings {
+pub fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> Forewarnings {
     if overview.source != Source::Live {
         return Forewarnings::default();
     }

@@ -23,9 +23,6 @@ const ENDS: Duration = Duration::from_millis(100);
 
 /// Runs `work` in a child and returns the exit code that it reports. If forking is not possible, the work is done in
 /// this process.
-///
-/// # Errors
-/// The message to report when no code arrived in time, or the child was killed.
 pub fn apart(patience: Duration, work: impl FnOnce() -> i32) -> Result<i32, String> {
     let (agent, Ok((here, there))) = (getpid(), UnixStream::pair()) else { return Ok(work()) };
     if !is_single_threaded() {

@@ -9,7 +9,7 @@ use std::path::Path;
 ///
 /// Writers that may run at once need a `temporary` each. What a failed or killed writer left there is removed first.
 /// For the change to survive a power loss, `make` syncs the file and the caller then syncs the directory.
-pub(crate) fn replace_atomically<T>(
+pub fn replace_atomically<T>(
     path: &Path,
     temporary: &Path,
     make: impl FnOnce(&Path) -> io::Result<T>,
@@ -21,7 +21,7 @@ pub(crate) fn replace_atomically<T>(
 }
 
 /// Creates a file with `mode`, less the umask. It fails if the name exists, so it never writes through a link.
-pub(crate) fn write_new(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
+pub fn write_new(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
     file.write_all(bytes)?;
     Ok(file)

@@ -1,35 +1,46 @@
-//! Times in a time zone, as date(1) reads and writes them. It knows this machine's zone, and the words of its users.
+//! Time zones: this machine's, and those of its database of zones.
 
-use std::path::Path;
 use std::time::Duration;
 
-use super::clock::Deadline;
-use super::program::Program;
+use jiff::civil::DateTime;
+use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{Timestamp, ZonedDateTime};
 
 /// A point in time, to the microsecond.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ZonedTime {
-    pub(crate) since_epoch: Duration,
+pub struct ZonedTime {
+    pub since_epoch: Duration,
     /// `2026-03-14 09:25:00.5+01`, which PostgreSQL and the backup programs read alike.
-    pub(crate) text: String,
+    pub text: String,
 }
 
-/// Whether this is the name of a zone, such as `Europe/Berlin`. date(1) would take any other word for UTC.
-pub(crate) fn is_zone(name: &str) -> bool {
-    let is_plain = name.starts_with(|c: char| c.is_ascii_alphabetic()) && !name.contains('.');
-    is_plain && Path::new("/usr/share/zoneinfo").join(name).is_file()
-}
-
-/// Reads a time in this zone, or else in the machine's. An offset in the text wins over both.
-pub(crate) fn read(text: &str, zone: Option<&str>) -> Option<ZonedTime> {
-    let mut date = Program::new("date").args(["--date", text, "+%s|%F %T|%6N|%:z"]);
-    if let Some(zone) = zone {
-        date = date.variable("TZ", zone);
+impl ZonedTime {
+    /// `None` before 1970.
+    pub fn new(time: Timestamp, zone: TimeZone) -> Option<Self> {
+        let micros = time.as_microsecond();
+        let zoned = ZonedDateTime::new(Timestamp::from_microsecond(micros).ok()?, zone);
+        let text = zoned.strftime("%F %T%.f%:::z").to_string();
+        Some(ZonedTime { since_epoch: Duration::from_micros(micros.try_into().ok()?), text })
     }
-    let told = date.run(Deadline::after(Duration::from_secs(5))).ok()?;
-    let [seconds, local, micros, offset] = told.trim().split('|').collect::<Vec<_>>()[..] else { return None };
-    let since_epoch = Duration::from_secs(seconds.parse().ok()?) + Duration::from_micros(micros.parse().ok()?);
-    let fraction = format!(".{micros}");
-    let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
-    Some(ZonedTime { since_epoch, text: format!("{local}{fraction}{}", offset.strip_suffix(":00").unwrap_or(offset)) })
+}
+
+/// The zone of a name such as `Europe/Berlin`, or of a rule as `TZ` has it.
+pub fn zone(name: &str) -> Option<TimeZone> {
+    TimeZone::get(name).or_else(|_| TimeZone::posix(name)).ok()
+}
+
+/// The seconds by which this machine's zone is ahead of UTC now.
+pub fn local_offset() -> i64 {
+    ZonedDateTime::now().offset().seconds().into()
+}
+
+/// When the clocks of a zone show this time. `None` if they skip it.
+pub fn when(shown: DateTime, zone: &TimeZone) -> Option<Timestamp> {
+    let offset = match zone.to_ambiguous_timestamp(shown).offset() {
+        AmbiguousOffset::Unambiguous { offset } => offset,
+        // They show it twice. PostgreSQL takes the second too.
+        AmbiguousOffset::Fold { after, .. } => after,
+        AmbiguousOffset::Gap { .. } => return None,
+    };
+    offset.to_timestamp(shown).ok()
 }

@@ -16,9 +16,6 @@ const SESSIONS: &str = "/user.slice/";
 const CLUSTER: &str = "/pacemaker";
 
 /// Moves these processes from a login's scope, or from another service than Pacemaker's, into this program's service. Returns whether any was moved.
-///
-/// # Errors
-/// When the system refuses.
 pub fn take_out_of_sessions(pids: &[i32]) -> io::Result<bool> {
     let mut moved = false;
     for pid in pids {

@@ -10,31 +10,26 @@ pub struct Deadline(Instant);
 
 impl Deadline {
     /// A deadline this far from now.
-    #[must_use]
     pub fn after(span: Duration) -> Self {
         Deadline(Instant::now() + span)
     }
 
     /// The time that is left, zero when it has passed.
-    #[must_use]
     pub fn remaining(self) -> Duration {
         self.0.saturating_duration_since(Instant::now())
     }
 
     /// Whether the deadline has passed.
-    #[must_use]
     pub fn has_passed(self) -> bool {
         self.remaining().is_zero()
     }
 
     /// The same deadline, or an earlier one when `span` ends before it.
-    #[must_use]
     pub fn at_most(self, span: Duration) -> Self {
         Deadline(self.0.min(Instant::now() + span))
     }
 
     /// The same deadline, or a later one when `span` ends after it: for the last look of a wait.
-    #[must_use]
     pub fn at_least(self, span: Duration) -> Self {
         Deadline(self.0.max(Instant::now() + span))
     }
@@ -50,7 +45,6 @@ pub struct Pace {
 
 impl Pace {
     /// Steps from 1 ms, growing to `longest`.
-    #[must_use]
     pub fn up_to(longest: Duration) -> Self {
         Pace { step: Duration::from_millis(1), longest }
     }
@@ -69,19 +63,16 @@ impl Pace {
 
 /// The time since this node booted, suitable for notes to the next action: unlike the wall clock nobody sets it, and
 /// unlike [`Instant`] it means the same in another process.
-#[must_use]
 pub fn since_boot() -> Duration {
     clock_gettime(ClockId::CLOCK_BOOTTIME).map_or(Duration::ZERO, Duration::from)
 }
 
 /// [`since_boot`] in milliseconds, as the notes store it.
-#[must_use]
 pub fn ms_since_boot() -> u64 {
     u64::try_from(since_boot().as_millis()).unwrap_or(u64::MAX)
 }
 
 /// The time since the Unix epoch.
-#[must_use]
 pub fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

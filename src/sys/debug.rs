@@ -64,16 +64,16 @@ pub(super) fn is_on() -> bool {
 
 /// A program or a query that has begun. It is empty while the debug log is off.
 #[derive(Clone, Debug)]
-pub(crate) struct Timing(Option<(String, Instant)>);
+pub struct Timing(Option<(String, Instant)>);
 
 impl Timing {
     /// `describe` is called only if the debug log is on.
-    pub(crate) fn begin(describe: impl FnOnce() -> String) -> Timing {
+    pub fn begin(describe: impl FnOnce() -> String) -> Timing {
         Timing(log::log_enabled!(log::Level::Debug).then(|| (describe(), Instant::now())))
     }
 
     /// Logs the work with its duration and result.
-    pub(crate) fn end<T: Display>(&self, result: impl FnOnce() -> T) {
+    pub fn end<T: Display>(&self, result: impl FnOnce() -> T) {
         if let Some((work, begin)) = &self.0 {
             // The result comes first, because a long line is cut.
             log::debug!("{:.1} ms, {}: {work}", begin.elapsed().as_secs_f64() * 1000.0, result());

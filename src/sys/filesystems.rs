@@ -16,21 +16,18 @@ const SERVED: [&str; 8] = ["nfs", "cifs", "smb", "ceph", "fuse", "9p", "afs", "g
 const SHARED: [&str; 4] = ["gfs2", "ocfs2", "lustre", "autofs"];
 
 /// Whether something is mounted there.
-#[must_use]
 pub fn is_mount_point(path: &Path) -> bool {
     let path = escaped(path);
     places(&own_mounts()).any(|place| place == path)
 }
 
 /// Whether something is mounted there or below. Renaming the directory would move the mount along, until the next boot.
-#[must_use]
 pub fn has_mount_point(path: &Path) -> bool {
     let path = escaped(path);
     places(&own_mounts()).any(|place| Path::new(place).starts_with(&path))
 }
 
 /// The mount points below this directory of volumes that other machines may share.
-#[must_use]
 pub fn served_below(directory: &Path) -> Vec<PathBuf> {
     served_in(&own_mounts(), directory)
 }
@@ -55,7 +52,6 @@ fn places(mounts: &str) -> impl Iterator<Item = &str> {
 
 /// Whether, with these mounts, the first path is on a file server and the second is not on the same one. Accessing the
 /// first could then block on a server that is unrelated to the second.
-#[must_use]
 pub fn is_on_another_server(mounts: &str, one: &Path, other: &Path) -> bool {
     let found = mount_of(mounts, one);
     found.is_some_and(|(_, kind)| SERVED.iter().any(|served| kind.starts_with(served)))
@@ -82,15 +78,13 @@ fn escaped(path: &Path) -> String {
 
 /// Syncs the file system of this path. One wait is much faster than syncing thousands of files one by one.
 ///
-/// # Errors
-/// When the path cannot be opened, or a write fails. Only kernels for which [`sync_reports_errors`] holds report the
-/// latter.
+/// Fails when the path cannot be opened, or a write fails. Only kernels for which [`sync_reports_errors`] holds report
+/// the latter.
 pub fn sync_filesystem_of(path: &Path) -> io::Result<()> {
     syncfs(File::open(path)?).map_err(io::Error::from)
 }
 
 /// Whether the kernel reports write errors from syncing a file system: since Linux 5.8 (syncfs(2)).
-#[must_use]
 pub fn sync_reports_errors() -> bool {
     fs::read_to_string("/proc/sys/kernel/osrelease").is_ok_and(|release| is_since_5_8(&release))
 }

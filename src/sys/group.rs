@@ -8,9 +8,10 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
+use super::before_exec::{detach, in_own_session};
 use super::clock::{Deadline, Pace};
 use super::debug::Timing;
-use super::program::{Program, detach, in_own_session};
+use super::program::Program;
 use super::signals::{Interrupts, interruptions, last_interruption};
 
 /// How long the processes may take to clean up before they are killed.
@@ -18,7 +19,7 @@ const GRACE: Duration = Duration::from_secs(10);
 
 /// The program and all that it starts.
 #[derive(Debug)]
-pub(crate) struct Group {
+pub struct Group {
     leader: Child,
     _held: Interrupts,
     /// How many interrupts it outlasts.
@@ -30,7 +31,7 @@ pub(crate) struct Group {
 
 /// What has become of a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub enum Progress {
     Runs,
     Exited(ExitStatus),
     /// This process got a signal, and has ended the group with it.
@@ -39,7 +40,7 @@ pub(crate) enum Progress {
 
 impl Group {
     /// Starts the program. `connect` sets its standard streams, which otherwise lead nowhere.
-    pub(crate) fn start(program: &Program, connect: impl FnOnce(&mut Command)) -> io::Result<Group> {
+    pub fn start(program: &Program, connect: impl FnOnce(&mut Command)) -> io::Result<Group> {
         let mut command = program.command();
         connect(&mut command);
         // Root's programs keep the umask, since they write files that others read.
@@ -55,21 +56,21 @@ impl Group {
     }
 
     /// Has any interrupt end the group by `SIGTERM`. `pg_ctl start` would pass a `SIGINT` on to its server.
-    pub(crate) fn terminated_on_interrupt(self) -> Self {
+    pub fn terminated_on_interrupt(self) -> Self {
         Group { instead: Some(Signal::SIGTERM), ..self }
     }
 
     /// For a program that should not be left halfway: only a second Ctrl-C ends it.
-    pub(crate) fn finished_on_interrupt(self) -> Self {
+    pub fn finished_on_interrupt(self) -> Self {
         Group { outlasts: 1, ..self }
     }
 
-    pub(crate) fn take_stderr(&mut self) -> Option<ChildStderr> {
+    pub fn take_stderr(&mut self) -> Option<ChildStderr> {
         self.leader.stderr.take()
     }
 
     /// Waits for the end of the program or for a signal, until the deadline.
-    pub(crate) fn wait(&mut self, deadline: Deadline) -> io::Result<Progress> {
+    pub fn wait(&mut self, deadline: Deadline) -> io::Result<Progress> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         loop {
             if interruptions() > self.outlasts {
@@ -88,7 +89,7 @@ impl Group {
 
     /// Sends the signal to all processes. Those that are left after some seconds, or at the next Ctrl-C, are killed: the
     /// WAL receiver of `pg_basebackup`, for one, would run for ever.
-    pub(crate) fn end(&mut self, signal: Signal) {
+    pub fn end(&mut self, signal: Signal) {
         let Ok(group) = i32::try_from(self.leader.id()).map(Pid::from_raw) else { return };
         let _ = killpg(group, signal);
         let before = interruptions();

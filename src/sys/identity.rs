@@ -91,9 +91,6 @@ fn local_groups(text: &str, name: &str, gid: Gid) -> Vec<Gid> {
 
 impl Owner {
     /// Looks the user up.
-    ///
-    /// # Errors
-    /// When the user is unknown, is root, or cannot be looked up.
     pub fn lookup(name: &str) -> Result<Owner, IdentityError> {
         let lookup = |cause| IdentityError::Lookup { name: name.to_owned(), cause };
         let printable: String = name.chars().take(40).flat_map(char::escape_default).collect();
@@ -108,7 +105,6 @@ impl Owner {
 
     /// The user that owns a file or directory, if it has a name and is not root. `None` if the path goes through
     /// another user's link.
-    #[must_use]
     pub fn of_path(path: &Path) -> Option<Owner> {
         let Ownership::Of(uid) = Ownership::of(path) else { return None };
         let user = User::from_uid(Uid::from_raw(uid)).ok().flatten()?;
@@ -116,25 +112,21 @@ impl Owner {
     }
 
     /// The user's name.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// Whether the user's groups come from `/etc/group` alone, because a directory service did not answer in time.
-    #[must_use]
     pub fn has_local_groups_only(&self) -> bool {
         self.groups.are_local_only
     }
 
     /// The user's home directory.
-    #[must_use]
     pub fn home(&self) -> &Path {
         &self.home
     }
 
     /// The user's id.
-    #[must_use]
     pub fn uid(&self) -> u32 {
         self.uid.as_raw()
     }
@@ -144,7 +136,6 @@ impl Owner {
     }
 
     /// Whether the owner may send signals to this process: by its real or its saved id (kill(2)).
-    #[must_use]
     pub fn may_signal(&self, pid: i32) -> bool {
         runs_as(pid, self.uid())
     }
@@ -176,9 +167,6 @@ impl Owner {
     /// process: connecting with `peer` authentication, making a file in the data directory. The thread is not
     /// joined: the caller decides how long to wait for what it sends. What asks for the real id, as access(2) and
     /// kill(2) do, still sees root.
-    ///
-    /// # Errors
-    /// When no thread can be made.
     pub fn spawn_thread(&self, work: Box<dyn FnOnce(io::Result<()>) + Send>) -> io::Result<()> {
         let owner = self.clone();
         let body = move || work(owner.become_in_this_thread());
@@ -207,7 +195,6 @@ impl Owner {
 }
 
 /// Whether a process runs as this user, by its real or saved id.
-#[must_use]
 pub fn runs_as(pid: i32, uid: u32) -> bool {
     let status = read_text(format!("/proc/{pid}/status")).unwrap_or_default();
     is_of(&status, uid)

@@ -40,7 +40,6 @@ pub fn start_log(tag: &str, fields: Option<&[(&str, &str)]>) {
 }
 
 /// Starts the debug log of an administrator's command, on standard error, if it was asked for.
-#[doc(hidden)]
 pub fn start_command_log() {
     if debug::is_asked_for() && log::set_logger(&StandardError).is_ok() {
         log::set_max_level(LevelFilter::Debug);
@@ -48,7 +47,7 @@ pub fn start_command_log() {
 }
 
 /// Writes one line of an administrator's command to syslog, for when nobody reads its output any more.
-pub(crate) fn log_for_absent_user(line: &str) {
+pub fn log_for_absent_user(line: &str) {
     let format =
         syslog::Formatter3164 { facility: Facility::LOG_DAEMON, process: "pgbaton".to_owned(), ..Default::default() };
     let line = redacted(line);

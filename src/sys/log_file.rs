@@ -21,9 +21,6 @@ const END: u64 = LARGEST + (1 << 20);
 /// Opens the file for reading and appending, and truncates it first if it is large. The file must not be a link, and
 /// its directory only one made by root or the directory's owner. Otherwise a writer could have the file created in a
 /// place that root trusts.
-///
-/// # Errors
-/// When it cannot be opened.
 pub fn open_log_file(path: &Path) -> io::Result<File> {
     let (place, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
     DirBuilder::new().recursive(true).mode(0o755).create(place)?;
@@ -38,9 +35,6 @@ pub fn open_log_file(path: &Path) -> io::Result<File> {
 
 /// Empties a large file and keeps its end in `<file>.1`. Writers that have it open keep appending. They can give it any
 /// length, so the time taken here does not depend on the length. Does nothing in a directory that others can write to.
-///
-/// # Errors
-/// When it is large and cannot be truncated.
 pub fn cut_log_file(path: &Path) -> io::Result<()> {
     let is_large = fs::symlink_metadata(path).is_ok_and(|file| file.is_file() && file.len() > LARGEST);
     if !is_large || !is_ours_alone(&fs::symlink_metadata(path.parent().unwrap_or(path))?) {

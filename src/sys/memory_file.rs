@@ -12,9 +12,6 @@ pub struct MemoryFile(File);
 
 impl MemoryFile {
     /// A file with this text.
-    ///
-    /// # Errors
-    /// When memory or descriptors are short.
     pub fn with(text: &str) -> io::Result<Self> {
         let mut file = File::from(memfd_create(c"pgbaton", MFdFlags::MFD_CLOEXEC)?);
         file.write_all(text.as_bytes())?;
@@ -22,7 +19,6 @@ impl MemoryFile {
     }
 
     /// The path by which a child process opens it.
-    #[must_use]
     pub fn path(&self) -> String {
         format!("/proc/{}/fd/{}", std::process::id(), self.0.as_raw_fd())
     }

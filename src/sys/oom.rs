@@ -17,12 +17,12 @@ fn inherited() -> i32 {
 }
 
 /// Has the postmaster's children give up its protection, and that of Pacemaker's service.
-pub(crate) fn expose_children(postgres: Program) -> Program {
+pub fn expose_children(postgres: Program) -> Program {
     postgres.variable("PG_OOM_ADJUST_FILE", OWN).variable("PG_OOM_ADJUST_VALUE", inherited().max(0).to_string())
 }
 
 /// Protects a child of this process. A container may lack the capability; the server runs without it then.
-pub(crate) fn protect(pid: u32) {
+pub fn protect(pid: u32) {
     let adjustment = (inherited() - PROTECTION).max(LOWEST);
     if let Err(error) = fs::write(format!("/proc/{pid}/oom_score_adj"), adjustment.to_string()) {
         log::info!("cannot protect the postmaster from the OOM killer: {error}");

@@ -24,7 +24,6 @@ pub enum Ownership {
 
 impl Ownership {
     /// Walks the path. Each step is held by a descriptor, so a concurrent rename cannot change what was checked.
-    #[must_use]
     pub fn of(path: &Path) -> Ownership {
         follow(path).map_or(Ownership::Unknown, |(_, ownership)| ownership)
     }

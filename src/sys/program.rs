@@ -4,25 +4,20 @@
 //! that user; `tests/sources` checks that. [`Program::command`], which every start goes through, then keeps it from root's
 //! rights, environment and terminal.
 
-use std::ffi::{CString, OsStr, OsString};
+use std::ffi::{OsStr, OsString};
 use std::io::{self, BufRead, BufReader};
 use std::os::fd::OwnedFd;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use nix::sys::stat::{Mode, umask};
-use nix::unistd::{chdir, getpid, getsid, setsid};
-
+use super::before_exec::{detach, set_alarm, withhold_files};
 use super::captured::Captured;
 use super::clock::Deadline;
 use super::debug::{self, Timing};
 use super::identity::Owner;
 use super::server_log;
-use super::signals::Interrupts;
 use super::terminal::{may_have_terminal, withhold_terminals};
 use super::threads::Background;
 use crate::secret_names::HIDDEN;
@@ -35,6 +30,7 @@ pub struct Program {
     owner: Option<Owner>,
     variables: Vec<(String, String)>,
     inherits_files: bool,
+    alarm: Option<Duration>,
 }
 
 /// A program's output and exit status.
@@ -83,39 +79,43 @@ impl Program {
             owner: None,
             variables: Vec::new(),
             inherits_files: true,
+            alarm: None,
         }
     }
 
     /// A program in the caller's `PATH` whose name comes from outside. Any directory in the name is dropped.
-    pub(crate) fn in_path(name: &str) -> Self {
+    pub fn in_path(name: &str) -> Self {
         Program::new(Path::new(name).file_name().unwrap_or_default())
     }
 
     /// This executable. It writes the debug log if this process was asked to.
-    pub(crate) fn itself() -> io::Result<Self> {
+    pub fn itself() -> io::Result<Self> {
         let program = Program::new(std::env::current_exe()?);
         Ok(if debug::is_asked_for() { program.variable(debug::VARIABLE, "1") } else { program })
     }
 
     /// Adds an argument.
-    #[must_use]
     pub fn arg(mut self, argument: impl AsRef<OsStr>) -> Self {
         self.arguments.push(argument.as_ref().to_owned());
         self
     }
 
     /// Adds arguments.
-    #[must_use]
     pub fn args<A: AsRef<OsStr>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {
         self.arguments.extend(arguments.into_iter().map(|a| a.as_ref().to_owned()));
         self
     }
 
     /// Runs it as the instance's owner, with a clean environment and without the caller's terminal.
-    #[must_use]
     pub fn owned_by(mut self, owner: &Owner) -> Self {
         self.owner = Some(owner.clone());
         self
+    }
+
+    /// Gives it a session of its own, and has the kernel send it `SIGALRM` after this time, even if this process is gone
+    /// by then. At a deadline, all of its process group is killed.
+    pub fn with_alarm(self, after: Duration) -> Self {
+        Program { alarm: Some(after), ..self }
     }
 
     /// Passes on no open file but the standard streams.
@@ -128,14 +128,13 @@ impl Program {
     }
 
     /// Adds a variable to its environment, where nobody but the owner and root can read it.
-    #[must_use]
     pub fn variable(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.variables.push((name.into(), value.into()));
         self
     }
 
     /// The command with its privileges. Its standard streams lead nowhere until they are set.
-    pub(crate) fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         if log::log_enabled!(log::Level::Debug) {
             log::debug!("starting {}", self.described());
         }
@@ -156,20 +155,20 @@ impl Program {
         if !self.inherits_files {
             withhold_files(&mut command);
         }
+        if let Some(after) = self.alarm {
+            set_alarm(detach(&mut command, None), after);
+        }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         command
     }
 
     /// Starts the program without waiting for its end.
-    ///
-    /// # Errors
-    /// When it cannot be started.
     pub fn spawn(&self) -> Result<Running, ProgramError> {
         self.watched(self.command().stdout(Stdio::piped()).stderr(Stdio::piped()), collect)
     }
 
     /// The same, for a program that reads its standard input. That ends when the stream is dropped, or this process ends.
-    pub(crate) fn spawn_with_input(&self) -> Result<(Running, UnixStream), ProgramError> {
+    pub fn spawn_with_input(&self) -> Result<(Running, UnixStream), ProgramError> {
         let (ours, its) = UnixStream::pair().map_err(|cause| self.not_started(cause))?;
         let mut command = self.command();
         command.stdin(OwnedFd::from(its)).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -177,16 +176,13 @@ impl Program {
     }
 
     /// Runs the program to its end, whatever its exit status.
-    ///
-    /// # Errors
-    /// When it cannot be started, or has not ended at the deadline.
     pub fn output(&self, deadline: Deadline) -> Result<Output, ProgramError> {
         self.spawn()?.wait(deadline)
     }
 
     /// Like [`Program::run`], for a program whose children may outlive it. They would keep a pipe open, so the output
     /// goes to files in memory.
-    pub(crate) fn run_leaving_children(&self, deadline: Deadline) -> Result<String, ProgramError> {
+    pub fn run_leaving_children(&self, deadline: Deadline) -> Result<String, ProgramError> {
         let mut command = self.command();
         let captured = Captured::of(&mut command).map_err(|cause| self.not_started(cause))?;
         let collect = move |mut child: Child| {
@@ -199,27 +195,18 @@ impl Program {
 
     /// Runs the program to its end, or kills it as soon as its standard error contains these words. Its standard output
     /// is discarded.
-    ///
-    /// # Errors
-    /// As [`Program::output`].
     pub fn output_until(&self, words: &'static str, deadline: Deadline) -> Result<Output, ProgramError> {
         let collect = move |child| collect_until(child, words);
         self.watched(self.command().stderr(Stdio::piped()), collect)?.wait(deadline)
     }
 
     /// Runs the program and returns its standard output.
-    ///
-    /// # Errors
-    /// As [`Program::output`], and when the program fails.
     pub fn run(&self, deadline: Deadline) -> Result<String, ProgramError> {
         self.spawn()?.finish(deadline)
     }
 
     /// Runs the program to its end, whatever its exit status, and returns the last line it printed. Suits output of any
     /// length.
-    ///
-    /// # Errors
-    /// When it cannot be started, or has not ended at the deadline.
     pub fn last_line(&self, deadline: Deadline) -> Result<String, ProgramError> {
         let output = self.watched(self.command().stdout(Stdio::piped()), collect_last_line)?.wait(deadline)?;
         Ok(output.stdout)
@@ -233,23 +220,23 @@ impl Program {
     ) -> Result<Running, ProgramError> {
         let timing = self.timing();
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
-        let pid = child.id();
+        let (pid, is_group) = (child.id(), self.alarm.is_some());
         let has_script = self.script_begins().is_some();
         // The end is logged when it comes, which may be long before the caller waits for it.
         let end = Background::begin(move || collect(child).inspect(|output| timing.end(|| ending(output, has_script))));
         if end.failure().is_some() {
-            kill(pid);
+            kill(pid, is_group);
         }
-        Ok(Running { program: self.to_string(), pid, end })
+        Ok(Running { program: self.to_string(), pid, is_group, end })
     }
 
-    pub(crate) fn not_started(&self, cause: io::Error) -> ProgramError {
+    pub fn not_started(&self, cause: io::Error) -> ProgramError {
         log::debug!("cannot start {self}: {cause}");
         ProgramError::Start { program: self.to_string(), cause }
     }
 
     /// For a caller of [`Program::command`], to log the end of the program.
-    pub(crate) fn timing(&self) -> Timing {
+    pub fn timing(&self) -> Timing {
         Timing::begin(|| self.described())
     }
 
@@ -284,35 +271,32 @@ impl std::fmt::Display for Program {
 pub struct Running {
     program: String,
     pid: u32,
+    is_group: bool,
     end: Background<io::Result<Output>>,
 }
 
 impl Running {
     /// Waits for the end of the program.
     ///
-    /// # Errors
-    /// When it has not ended at the deadline; it is killed then.
+    /// Fails when it has not ended at the deadline; it is killed then.
     pub fn wait(self, deadline: Deadline) -> Result<Output, ProgramError> {
         match self.end.failure().map(Err).or_else(|| self.end.wait(deadline)) {
             Some(Ok(output)) => Ok(output),
             Some(Err(cause)) => Err(ProgramError::Start { program: self.program, cause }),
             None => {
                 log::debug!("killing {}, which has not ended in time", self.program);
-                kill(self.pid);
+                kill(self.pid, self.is_group);
                 Err(ProgramError::Timeout(self.program))
             }
         }
     }
 
     /// Like [`Running::wait`], but a program that has not ended at the deadline goes on, and is given back.
-    pub(crate) fn wait_or_keep(self, deadline: Deadline) -> Result<io::Result<Output>, Self> {
+    pub fn wait_or_keep(self, deadline: Deadline) -> Result<io::Result<Output>, Self> {
         self.end.poll_until(deadline).ok_or(self)
     }
 
     /// Waits for the end of the program and returns its standard output.
-    ///
-    /// # Errors
-    /// As [`Running::wait`], and when the program fails.
     pub fn finish(self, deadline: Deadline) -> Result<String, ProgramError> {
         let program = self.program.clone();
         let output = self.wait(deadline)?;
@@ -322,7 +306,7 @@ impl Running {
 
 impl Output {
     /// The error of a program that has not succeeded.
-    pub(crate) fn failure_of(&self, program: String) -> ProgramError {
+    pub fn failure_of(&self, program: String) -> ProgramError {
         ProgramError::Failed { program, status: self.status, message: cause(&self.stderr) }
     }
 }
@@ -383,8 +367,9 @@ fn collect_last_line(mut child: Child) -> io::Result<Output> {
 }
 
 /// The child is reaped only after its end was received, so until then its id cannot be another's.
-fn kill(pid: u32) {
+fn kill(pid: u32, is_group: bool) {
     if let Ok(pid) = i32::try_from(pid) {
+        let pid = if is_group { -pid } else { pid };
         let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGKILL);
     }
 }
@@ -404,64 +389,15 @@ fn cause(stderr: &str) -> String {
 }
 
 /// Starts this executable as a process that outlives this one.
-pub(crate) fn start_own_command(arguments: &[&str]) -> io::Result<()> {
+pub fn start_own_command(arguments: &[&str]) -> io::Result<()> {
     detach(&mut Program::itself()?.args(arguments).command(), None).spawn().map(drop)
-}
-
-/// Gives the command its own session, because Pacemaker kills the action's whole process group, and a private umask, as
-/// `pg_ctl` does. It starts in `home` if that can be entered. Core files are off unless it enables them: `pacemakerd`
-/// raises the limit for everything it starts, and a server's core file would put all of `shared_buffers` beside the
-/// data.
-pub fn detach<'a>(command: &'a mut Command, home: Option<&Path>) -> &'a mut Command {
-    let home = home.and_then(|home| CString::new(home.as_os_str().as_bytes()).ok());
-    let prepare = move || -> io::Result<()> {
-        if let Some(home) = &home {
-            let _ = chdir(home.as_c_str());
-        }
-        umask(Mode::from_bits_truncate(0o077));
-        if let Ok((_, most)) = getrlimit(Resource::RLIMIT_CORE) {
-            let _ = setrlimit(Resource::RLIMIT_CORE, 0, most);
-        }
-        lead_session()
-    };
-    // SAFETY: the closure runs in the forked child before exec, makes only system calls, reads memory that was allocated
-    // before the fork, allocates nothing and takes no lock.
-    unsafe { command.pre_exec(prepare) };
-    // No terminal reaches it any more, and whoever sends it a signal means it.
-    Interrupts::release_in(command)
-}
-
-/// Gives the command its own session, which has no terminal, and changes nothing else.
-pub(super) fn in_own_session(command: &mut Command) -> &mut Command {
-    // SAFETY: the function runs in the forked child before exec, makes only system calls, allocates nothing and takes no
-    // lock.
-    unsafe { command.pre_exec(lead_session) }
-}
-
-fn withhold_files(command: &mut Command) {
-    let withhold = || {
-        for descriptor in 3..1024 {
-            // SAFETY: it only sets a flag, and fails for a descriptor that is not open.
-            unsafe { nix::libc::fcntl(descriptor, nix::libc::F_SETFD, nix::libc::FD_CLOEXEC) };
-        }
-        Ok(())
-    };
-    // SAFETY: the closure runs in the forked child before exec, makes only system calls, allocates nothing and takes no
-    // lock.
-    unsafe { command.pre_exec(withhold) };
-}
-
-/// setsid(2) fails in a process that has called it before.
-fn lead_session() -> io::Result<()> {
-    if getsid(None) != Ok(getpid()) {
-        setsid()?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::{Duration, Instant};
+
+    use nix::sys::resource::{Resource, getrlimit};
 
     use super::*;
 

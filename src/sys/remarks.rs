@@ -26,7 +26,6 @@ impl Remarks {
     }
 
     /// The remarks so far, oldest first.
-    #[must_use]
     pub fn all(&self) -> Vec<String> {
         self.list().clone()
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 /// The target of a warning whose caller knows that it is news, such as a disqualification. It is never omitted.
-pub(crate) const NEWS: &str = "pgbaton::news";
+pub const NEWS: &str = "pgbaton::news";
 
 struct Filter {
     known: BTreeSet<String>,
@@ -15,12 +15,12 @@ struct Filter {
 static FILTER: Mutex<Option<Filter>> = Mutex::new(None);
 
 /// From now on this process logs a warning only once, and not at all if its [`gist`] is `known`.
-pub(crate) fn omit_warnings(known: BTreeSet<String>) {
+pub fn omit_warnings(known: BTreeSet<String>) {
     *FILTER.lock().unwrap_or_else(PoisonError::into_inner) = Some(Filter { known, seen: BTreeMap::new() });
 }
 
 /// Ends that. Returns the warnings since then by their gist, also the omitted ones.
-pub(crate) fn take_warnings() -> BTreeMap<String, String> {
+pub fn take_warnings() -> BTreeMap<String, String> {
     FILTER.lock().unwrap_or_else(PoisonError::into_inner).take().map(|filter| filter.seen).unwrap_or_default()
 }
 
@@ -36,7 +36,7 @@ pub(super) fn is_repeated(warning: &str) -> bool {
 
 /// The text without its process IDs, durations, sizes and WAL positions, which change while the cause stays. Names such
 /// as `srv2` are kept.
-pub(crate) fn gist(warning: &str) -> String {
+pub fn gist(warning: &str) -> String {
     let is_figure = |word: &str| {
         let word = word.trim_matches(|c: char| c.is_ascii_punctuation());
         let is_address = word.matches('.').count() > 1;

@@ -17,12 +17,12 @@ const RESTORECON: &str = "/usr/sbin/restorecon";
 const LABEL: &CStr = c"security.selinux";
 
 /// The program that restores labels, where there is one.
-pub(crate) fn restorecon() -> Option<&'static str> {
+pub fn restorecon() -> Option<&'static str> {
     Path::new(RESTORECON).is_file().then_some(RESTORECON)
 }
 
 /// Gives a directory and all below it the labels that the policy has for their paths. What is created there inherits them.
-pub(crate) fn restore_labels_below(directory: &Path) {
+pub fn restore_labels_below(directory: &Path) {
     let Some(program) = restorecon() else { return };
     // It is confined, and would be denied the lock that a rejoin passes on to its programs.
     let restore = Program::new(program).without_open_files().arg("-R").arg(directory);
@@ -32,13 +32,13 @@ pub(crate) fn restore_labels_below(directory: &Path) {
 }
 
 /// Whether a directory has another label than the policy has for its path.
-pub(crate) fn is_mislabelled(directory: &Path, deadline: Deadline) -> bool {
+pub fn is_mislabelled(directory: &Path, deadline: Deadline) -> bool {
     let Some(program) = restorecon() else { return false };
     Program::new(program).args(["-n", "-v"]).arg(directory).run(deadline).is_ok_and(|said| !said.trim().is_empty())
 }
 
 /// Gives a file the label of a directory, if that has one.
-pub(crate) fn label_like(file: &File, directory: &Path) -> io::Result<()> {
+pub fn label_like(file: &File, directory: &Path) -> io::Result<()> {
     let Some(label) = File::open(directory).ok().and_then(|directory| label_of(&directory)) else { return Ok(()) };
     if label_of(file).as_ref() == Some(&label) { Ok(()) } else { set_label(file, &label) }
 }

@@ -30,9 +30,6 @@ pub struct ProcessHandle {
 
 impl ProcessHandle {
     /// Pins a process.
-    ///
-    /// # Errors
-    /// When no process has that id.
     pub fn of(pid: i32) -> io::Result<ProcessHandle> {
         if pid < 2 {
             // kill(2) takes 0 and negative ids for groups, and init is never signalled.
@@ -51,9 +48,6 @@ impl ProcessHandle {
     }
 
     /// Sends a signal.
-    ///
-    /// # Errors
-    /// When the process is gone (`ESRCH`), or may not be signalled.
     pub fn send(&self, signal: Signal) -> io::Result<()> {
         let Some(descriptor) = &self.descriptor else {
             return kill(Pid::from_raw(self.pid), signal).map_err(io::Error::from);
@@ -79,7 +73,7 @@ static LAST: AtomicI32 = AtomicI32::new(libc::SIGINT);
 /// How often this process has been asked to end while that was held back. Only Ctrl-C counts more than once: a dropped
 /// connection brings one hangup from the kernel and one from the shell. The kernel also notes a signal that is ignored,
 /// but under `nohup` a hangup is to end nothing.
-pub(crate) fn interruptions() -> usize {
+pub fn interruptions() -> usize {
     while let Some(Ok(Some(noted))) = SOURCE.get().map(SignalFd::read_signal) {
         let number = libc::c_int::try_from(noted.ssi_signo).unwrap_or(libc::SIGTERM);
         if number != libc::SIGHUP || disposition(Signal::SIGHUP) != libc::SIG_IGN {
@@ -112,9 +106,6 @@ pub struct Interrupts {
 
 impl Interrupts {
     /// Begins to note them.
-    ///
-    /// # Errors
-    /// When descriptors are short.
     pub fn hold() -> io::Result<Self> {
         if SOURCE.get().is_none() {
             let _ = SOURCE.set(SignalFd::with_flags(&signals(), SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?);
@@ -129,7 +120,6 @@ impl Interrupts {
     }
 
     /// Waits for one, and returns whether it has come since the last call.
-    #[must_use]
     pub fn comes_before(&self, deadline: Deadline) -> bool {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         while interruptions() <= self.reported.load(SeqCst) {
@@ -151,7 +141,7 @@ impl Interrupts {
 }
 
 /// Starts a thread that blocks these signals from the start, so that the terminal kills none of its programs.
-pub(crate) fn spawn_uninterrupted(work: impl FnOnce() + Send + 'static) -> io::Result<std::thread::JoinHandle<()>> {
+pub fn spawn_uninterrupted(work: impl FnOnce() + Send + 'static) -> io::Result<std::thread::JoinHandle<()>> {
     // A thread begins with the mask of the one that starts it.
     let before = signals().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
     let thread = std::thread::Builder::new().spawn(work);

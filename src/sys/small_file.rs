@@ -12,9 +12,6 @@ const PAGE: usize = 4096;
 
 /// Reads a file with a third of the system calls of `fs::read`, which asks for a length that `/proc` does not report
 /// and then starts with 32 bytes. Invalid UTF-8 is replaced.
-///
-/// # Errors
-/// When it cannot be read.
 pub fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
     let mut bytes = Vec::with_capacity(PAGE);
     File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
@@ -30,7 +27,6 @@ pub struct Memo<T>(Mutex<Option<(File, Stamp, T)>>);
 
 impl<T: Clone> Memo<T> {
     /// One that remembers nothing yet.
-    #[must_use]
     pub const fn empty() -> Self {
         Memo(Mutex::new(None))
     }

@@ -17,23 +17,21 @@ impl<T: Send + 'static> Background<T> {
     }
 
     /// Why there is no thread, as when memory is short.
-    #[must_use]
     pub fn failure(&self) -> Option<io::Error> {
         self.0.as_ref().err().map(|error| error.kind().into())
     }
 
     /// The result, if it is there already. It is given only once.
-    pub(crate) fn poll(&self) -> Option<T> {
+    pub fn poll(&self) -> Option<T> {
         self.0.as_ref().ok()?.try_recv().ok()
     }
 
     /// Like [`Self::wait`], but a result that comes later can still be had.
-    pub(crate) fn poll_until(&self, deadline: Deadline) -> Option<T> {
+    pub fn poll_until(&self, deadline: Deadline) -> Option<T> {
         self.0.as_ref().ok()?.recv_timeout(deadline.remaining()).ok()
     }
 
     /// The result, if there is one at the deadline.
-    #[must_use]
     pub fn wait(self, deadline: Deadline) -> Option<T> {
         self.poll_until(deadline)
     }
@@ -45,7 +43,7 @@ pub fn in_time<T: Send + 'static>(deadline: Deadline, work: impl FnOnce() -> T +
 }
 
 /// Runs `work` for all items at once, and returns the results in their order.
-pub(crate) fn each_concurrently<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn each_concurrently<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
         threads.into_iter().map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()

@@ -14,7 +14,7 @@ const MOST_LINKS: u32 = 40;
 
 /// Reads a regular file of at most `limit` bytes. Root's rights are used only if `user` has no say in what the path
 /// leads to; otherwise it is read with that user's.
-pub(crate) fn read_untrusted(path: &Path, user: &Owner, limit: u64, deadline: Deadline) -> io::Result<Vec<u8>> {
+pub fn read_untrusted(path: &Path, user: &Owner, limit: u64, deadline: Deadline) -> io::Result<Vec<u8>> {
     if is_beyond_reach(path, user)? {
         return read_regular(path, limit);
     }
@@ -28,12 +28,12 @@ pub(crate) fn read_untrusted(path: &Path, user: &Owner, limit: u64, deadline: De
 }
 
 /// The same, with that user's rights in any case.
-pub(crate) fn read_as(path: &Path, user: &Owner, limit: u64, deadline: Deadline) -> io::Result<Vec<u8>> {
+pub fn read_as(path: &Path, user: &Owner, limit: u64, deadline: Deadline) -> io::Result<Vec<u8>> {
     as_user(path, user, deadline, move |path| read_regular(path, limit))
 }
 
 /// Opens a regular file of any length, with the rights that [`read_untrusted`] would use.
-pub(crate) fn open_untrusted(path: &Path, user: Option<&Owner>, deadline: Deadline) -> io::Result<File> {
+pub fn open_untrusted(path: &Path, user: Option<&Owner>, deadline: Deadline) -> io::Result<File> {
     match user {
         Some(user) if !is_beyond_reach(path, user)? => as_user(path, user, deadline, open_regular),
         Some(_) | None => open_regular(path),

@@ -17,7 +17,7 @@ use std::str::FromStr;
 use pairs::{quoted, read_pairs};
 pub use syntax::ConninfoError;
 use syntax::{Form, Opt};
-pub(crate) use uri::percent_decoded;
+pub use uri::percent_decoded;
 use uri::{percent_encoded, read_uri};
 
 /// The options whose value is a secret.
@@ -53,19 +53,17 @@ impl fmt::Debug for Conninfo {
 
 impl Conninfo {
     /// The value of an option. When it is given more than once, the last one wins.
-    #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         self.last(key).map(|option| option.value.as_str())
     }
 
     /// In their order, and as often as they are given.
-    pub(crate) fn keywords(&self) -> Vec<&str> {
+    pub fn keywords(&self) -> Vec<&str> {
         self.options.iter().map(|option| option.key.as_str()).collect()
     }
 
     /// A copy with this option replaced or added. Every other byte of the text is preserved. The key must be
     /// one of libpq's keywords.
-    #[must_use]
     pub fn with(&self, key: &str, value: &str) -> Conninfo {
         let before = self.with_path();
         let raw = before.last(key).and_then(|option| option.raw.clone());
@@ -81,7 +79,6 @@ impl Conninfo {
     }
 
     /// A copy without any occurrence of these options.
-    #[must_use]
     pub fn without(&self, keys: &[&str]) -> Conninfo {
         let mut rest = self.with_path();
         while let Some(option) = rest.options.iter().find(|option| keys.contains(&option.key.as_str())) {
@@ -93,25 +90,21 @@ impl Conninfo {
     }
 
     /// A copy without passwords and other secrets.
-    #[must_use]
     pub fn without_secrets(&self) -> Conninfo {
         self.without(&SECRETS)
     }
 
     /// The secrets, with their names.
-    #[must_use]
     pub fn secrets(&self) -> Vec<(&'static str, &str)> {
         SECRETS.iter().filter_map(|key| Some((*key, self.get(key)?))).collect()
     }
 
     /// The text for libpq, secrets included: never for a log, an argument list or an attribute.
-    #[must_use]
     pub fn expose(&self) -> &str {
         &self.text
     }
 
     /// The line that sets `primary_conninfo` to it in a configuration file. It includes any password.
-    #[must_use]
     pub fn as_setting(&self) -> String {
         format!("primary_conninfo = {}", super::text::quoted(self.expose()))
     }

@@ -4,13 +4,13 @@ use super::moment::Moment;
 
 /// An accepted loss, or a command that has ignored findings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Decision {
-    pub(crate) at: Moment,
+pub struct Decision {
+    pub at: Moment,
     /// As `alice@srv3`.
-    pub(crate) who: String,
+    pub who: String,
     /// As `switchover --to srv2`.
-    pub(crate) command: String,
-    pub(crate) why: Option<String>,
+    pub command: String,
+    pub why: Option<String>,
     /// What was given up or ignored, a short sentence each.
-    pub(crate) what: Vec<String>,
+    pub what: Vec<String>,
 }

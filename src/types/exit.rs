@@ -1,5 +1,7 @@
 //! Exit codes, and failures with their reasons.
 
+use super::reason_kind::{Reason, ReasonKind};
+
 /// The exit codes of the OCF resource agent API 1.1 that this agent uses.
 ///
 /// `OCF_ERR_CONFIGURED` (6) is missing on purpose: it is fatal on all nodes, and every problem that
@@ -30,7 +32,6 @@ pub enum ExitCode {
 
 impl ExitCode {
     /// The number for the process's exit status.
-    #[must_use]
     pub fn number(self) -> i32 {
         self as i32
     }
@@ -42,12 +43,14 @@ impl ExitCode {
 pub struct Failure {
     code: ExitCode,
     reason: String,
+    /// For the commands on other nodes, which choose their advice by it.
+    kind: Option<ReasonKind>,
 }
 
 impl Failure {
     /// A failure with a specific exit code.
     pub fn new(code: ExitCode, reason: impl Into<String>) -> Self {
-        Failure { code, reason: reason.into() }
+        Failure { code, reason: reason.into(), kind: None }
     }
 
     /// A failure that Pacemaker may try again on this node.
@@ -60,9 +63,21 @@ impl Failure {
         Failure::generic(error.to_string())
     }
 
-    /// The exit code.
-    #[must_use]
+    pub fn with_kind(self, kind: ReasonKind) -> Self {
+        Failure { kind: Some(kind), ..self }
+    }
+
+    pub fn kind(&self) -> Option<ReasonKind> {
+        self.kind
+    }
+
     pub fn code(&self) -> ExitCode {
         self.code
+    }
+}
+
+impl From<Reason> for Failure {
+    fn from(reason: Reason) -> Self {
+        Failure::generic(reason.text).with_kind(reason.kind)
     }
 }

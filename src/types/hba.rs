@@ -5,19 +5,19 @@ use core::net::IpAddr;
 
 /// One rule, as in `pg_hba_file_rules`. A name that stood in quotes keeps them, since it is then no keyword.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rule {
-    pub(crate) line: usize,
+pub struct Rule {
+    pub line: usize,
     /// `local`, `host`, `hostssl` and so on.
-    pub(crate) kind: String,
-    pub(crate) databases: Vec<String>,
-    pub(crate) users: Vec<String>,
-    pub(crate) clients: Clients,
-    pub(crate) method: String,
+    pub kind: String,
+    pub databases: Vec<String>,
+    pub users: Vec<String>,
+    pub clients: Clients,
+    pub method: String,
 }
 
 /// The clients that a rule is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Clients {
+pub enum Clients {
     /// An address, and how many of its last bits may differ.
     Network(IpAddr, u32),
     /// A host name or a keyword; empty for the Unix socket.
@@ -26,7 +26,7 @@ pub(crate) enum Clients {
 
 impl Clients {
     /// From `192.0.2.0/24`, an address and its mask, or a name.
-    pub(crate) fn of(address: &str, mask: &str) -> Self {
+    pub fn of(address: &str, mask: &str) -> Self {
         let network = || {
             let (ip, length) = address.split_once('/').unwrap_or((address, ""));
             let ip: IpAddr = ip.parse().ok()?;
@@ -37,7 +37,7 @@ impl Clients {
     }
 
     /// Whether a host with these names and addresses is among them. Keywords are the caller's to add.
-    pub(crate) fn include(&self, host: &[String]) -> bool {
+    pub fn include(&self, host: &[String]) -> bool {
         host.iter().any(|name| match self {
             Clients::Network(network, free) => name.parse().is_ok_and(|ip: IpAddr| {
                 ip.is_ipv4() == network.is_ipv4() && (bits(ip) ^ bits(*network)).checked_shr(*free).unwrap_or(0) == 0
@@ -56,7 +56,7 @@ fn bits(ip: IpAddr) -> u128 {
 }
 
 /// Whether a list of roles or databases has this one. `None` if that depends on a group, a file or a pattern.
-pub(crate) fn lists(list: &[String], name: &str) -> Option<bool> {
+pub fn lists(list: &[String], name: &str) -> Option<bool> {
     let is_indirect =
         |it: &String| it.starts_with(['+', '@', '/']) || it.starts_with("\"/") || it == "samerole" || it == "samegroup";
     let is_listed =
@@ -65,7 +65,7 @@ pub(crate) fn lists(list: &[String], name: &str) -> Option<bool> {
 }
 
 /// The rules in a file. Lines with too few fields are left out.
-pub(crate) fn rules(text: &str) -> Vec<Rule> {
+pub fn rules(text: &str) -> Vec<Rule> {
     logical_lines(text).into_iter().filter_map(|(number, line)| rule(number, &line)).collect()
 }
 

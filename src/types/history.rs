@@ -58,14 +58,12 @@ pub enum Common {
 
 impl History {
     /// Whether this history stays on `timeline` beyond `at`.
-    #[must_use]
     pub fn goes_beyond(&self, timeline: Timeline, at: Lsn) -> bool {
         let ends = self.0.iter().skip(1).map(|next| next.begin).chain([Lsn(u64::MAX)]);
         self.0.iter().zip(ends).any(|(stretch, end)| stretch.timeline == timeline && end > at)
     }
 
     /// Whether this history includes the timeline.
-    #[must_use]
     pub fn has(&self, timeline: Timeline) -> bool {
         self.0.iter().any(|stretch| stretch.timeline == timeline)
     }
@@ -76,9 +74,6 @@ impl History {
     /// A server that is promoted before it reaches its target timeline, as after point-in-time recovery, still names that
     /// timeline as its parent, with all its ancestors. Entries beyond the fork are dropped here, because PostgreSQL
     /// searches backwards from the last line (`tliOfPointInHistory`).
-    ///
-    /// # Errors
-    /// When a line is not of that form, or the numbers do not increase.
     pub fn of_file(timeline: Timeline, text: &str) -> Result<History, ParsePositionError> {
         let written = History::as_written(timeline, text)?;
         let mut stretches: Vec<Stretch> = Vec::new();
@@ -91,9 +86,6 @@ impl History {
     }
 
     /// Parses a history file without dropping any entry, as `pg_rewind` does.
-    ///
-    /// # Errors
-    /// When a line is not of that form.
     pub fn as_written(timeline: Timeline, text: &str) -> Result<History, ParsePositionError> {
         let mut stretches = Vec::new();
         let mut begin = Lsn(0);
@@ -110,19 +102,16 @@ impl History {
     }
 
     /// Whether the last timeline names a parent that its server never reached.
-    #[must_use]
     pub fn names_unreached_parent(&self) -> bool {
         matches!(self.0.as_slice(), [.., parent, last] if parent.begin >= last.begin)
     }
 
     /// The history of the first timeline, which has no history file.
-    #[must_use]
     pub fn of_first(timeline: Timeline) -> History {
         History(vec![Stretch { timeline, begin: Lsn(0), id: None }])
     }
 
     /// One timeline, without its ancestors.
-    #[must_use]
     pub fn of_stretch(stretch: Stretch) -> History {
         History(vec![stretch])
     }
@@ -132,27 +121,23 @@ impl History {
     }
 
     /// The current timeline.
-    #[must_use]
     pub fn last(&self) -> Stretch {
         // A history is never empty: the constructors and the parser ensure that.
         self.0.last().copied().unwrap_or(Stretch { timeline: Timeline(1), begin: Lsn(0), id: None })
     }
 
     /// The timelines, oldest first.
-    #[must_use]
     pub fn stretches(&self) -> &[Stretch] {
         &self.0
     }
 
     /// The timeline of a position in this history. WAL up to a fork belongs to the parent.
-    #[must_use]
     pub fn timeline_at(&self, end: Lsn) -> Timeline {
         let begun = self.0.iter().rev().find(|stretch| stretch.begin < end);
         begun.or(self.0.first()).map_or(Timeline(1), |stretch| stretch.timeline)
     }
 
     /// The same history with this promotion id for its last timeline.
-    #[must_use]
     pub fn with_last_id(mut self, id: Option<PromotionId>) -> History {
         if let Some(last) = self.0.last_mut() {
             last.id = id;
@@ -161,7 +146,6 @@ impl History {
     }
 
     /// The same history with the ids that `known` has for the same timelines.
-    #[must_use]
     pub fn with_ids_of(mut self, known: &History) -> History {
         for stretch in &mut self.0 {
             let same = |other: &&Stretch| other.timeline == stretch.timeline && other.begin == stretch.begin;
@@ -171,13 +155,11 @@ impl History {
     }
 
     /// The same history without promotion ids.
-    #[must_use]
     pub fn without_ids(&self) -> History {
         History(self.0.iter().map(|stretch| Stretch { id: None, ..*stretch }).collect())
     }
 
     /// How far two histories are the same.
-    #[must_use]
     pub fn common(&self, other: &History) -> Common {
         for index in 0.. {
             match (self.0.get(index), other.0.get(index)) {
@@ -194,7 +176,6 @@ impl History {
 
 impl Stretch {
     /// Whether it is the same timeline. Promotion ids are compared only if both are known.
-    #[must_use]
     pub fn is_same(&self, other: &Stretch) -> bool {
         let differs = self.id.zip(other.id).is_some_and(|(ours, theirs)| ours != theirs);
         self.timeline == other.timeline && self.begin == other.begin && !differs

@@ -38,19 +38,16 @@ impl ParsePositionError {
 
 impl Lsn {
     /// How many bytes `self` is ahead of `other`, 0 when it is not.
-    #[must_use]
     pub fn bytes_beyond(self, other: Lsn) -> u64 {
         self.0.saturating_sub(other.0)
     }
 
     /// The number of the WAL segment that holds the last byte before this position.
-    #[must_use]
     pub fn segment(self, segment_size: u64) -> u64 {
         self.0.saturating_sub(1) / segment_size.max(1)
     }
 
     /// The number of the WAL segment that holds the byte at this position.
-    #[must_use]
     pub fn segment_at(self, segment_size: u64) -> u64 {
         self.0 / segment_size.max(1)
     }
@@ -76,7 +73,6 @@ impl FromStr for Lsn {
 
 impl Timeline {
     /// The name of its history file.
-    #[must_use]
     pub fn history_file(self) -> String {
         format!("{:08X}.history", self.0)
     }

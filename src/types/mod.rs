@@ -4,8 +4,7 @@ mod choice;
 mod conninfo;
 mod decision;
 mod exit;
-mod gather;
-pub(crate) mod hba;
+pub mod hba;
 mod history;
 mod lsn;
 mod moment;
@@ -13,6 +12,7 @@ mod node;
 mod notation;
 mod order;
 mod priorities;
+mod reason_kind;
 mod record;
 mod reports;
 mod score;
@@ -26,41 +26,39 @@ mod sync;
 mod text;
 mod transfer;
 mod vote;
+mod xml;
 
 pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UnloggedData, UseSlots};
-pub(crate) use conninfo::percent_decoded;
+pub use conninfo::percent_decoded;
 pub use conninfo::{Conninfo, ConninfoError};
-pub(crate) use decision::Decision;
+pub use decision::Decision;
 pub use exit::{ExitCode, Failure};
 pub use history::{Common, History, PromotionId, Stretch, SystemId};
 pub use lsn::{Lsn, ParsePositionError, Position, Timeline};
-pub use moment::{Moment, ParseMomentError};
+pub use moment::{Moment, leading_offset};
 pub use node::{NodeName, ParseNodeNameError};
-pub(crate) use notation::{INFINITY, pacemaker_interval, pacemaker_score, pacemaker_timeout};
-pub(crate) use order::{NodeOrder, NodeTask, UpgradeStep};
-pub use order::{Order, Reply, Task};
+pub use notation::{INFINITY, pacemaker_interval, pacemaker_score, pacemaker_timeout};
+pub use order::{Order, Reply, Task, UpgradeStep};
 pub use priorities::Priorities;
+pub use reason_kind::{NO_SPACE, Reason, ReasonKind};
 pub use record::{Newer, Record, Stored, Versioned};
-pub use reports::{About, Intent, KeptAside, LostCommits, Pending, Promotion, Succession};
-pub(crate) use reports::{KeptEntry, KeptVersion};
+pub use reports::{About, Intent, KeptAside, KeptVersion, LostCommits, Pending, Promotion, Succession};
 pub use score::Score;
-pub(crate) use server_options::{given_settings, split_words, start_option};
-pub(crate) use shared_hba::{HbaReport, SharedHba};
+pub use server_options::{given_settings, split_words, start_option};
+pub use shared_hba::{HbaReport, SharedHba};
 pub use shared_settings::SharedSettings;
 pub use slot::{Hold, Members, Slot, SlotName};
 pub use state::{ControlState, PostmasterStatus, Role, SenderState, State};
 pub use sync::{Claim, Nodes, Rank, Recorded, StandbyNames, listed};
-pub(crate) use text::{PSQL_OPTIONS, as_user, from_hex, is_false, joined};
+pub use text::{PSQL_OPTIONS, as_user, from_hex, is_false, joined};
 pub use text::{excerpt, for_shell, for_xml, is_true, parse_size, parse_span, quoted, size, span, stable_hash};
-pub(crate) use transfer::Transfer;
+pub use transfer::Transfer;
 pub use vote::{Ballot, Reach, Vote};
-
-#[doc(hidden)]
-pub use gather::{Gather, sort_by_key};
+pub use xml::{Element, xml_document};
 
 /// Has a property test draw the same cases in every run, unless `PROPTEST_RNG_SEED` asks for others.
 #[cfg(test)]
-pub(crate) fn seeded() -> proptest::test_runner::Config {
+pub fn seeded() -> proptest::test_runner::Config {
     use proptest::test_runner::{Config, RngSeed};
     let config = Config::default();
     let rng_seed = if config.rng_seed == RngSeed::Random { RngSeed::Fixed(1) } else { config.rng_seed };
@@ -68,4 +66,4 @@ pub(crate) fn seeded() -> proptest::test_runner::Config {
 }
 
 /// The release, and after `+` a checksum of the sources that tells its builds apart.
-pub(crate) const VERSION: &str = env!("PGBATON_VERSION");
+pub const VERSION: &str = env!("PGBATON_VERSION");

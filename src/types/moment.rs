@@ -4,7 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use time::{Date, Month, OffsetDateTime};
+use jiff::Timestamp;
+use jiff::fmt::strtime::BrokenDownTime;
+use jiff::tz::{Offset, TimeZone};
 
 use super::text::excerpt;
 
@@ -21,26 +23,32 @@ pub struct Moment(pub u64);
 pub struct ParseMomentError(String);
 
 impl Moment {
+    /// `None` before 1970.
+    pub fn of(time: Timestamp) -> Option<Moment> {
+        u64::try_from(time.as_second()).ok().map(Moment)
+    }
+
+    /// Reads a time of day in UTC by a format of strptime(3).
+    pub fn in_format(format: &str, text: &str) -> Option<Moment> {
+        Moment::of(Offset::UTC.to_timestamp(jiff::civil::DateTime::strptime(format, text).ok()?).ok()?)
+    }
+
     /// `20261120T191500Z`, for names of files.
-    #[must_use]
     pub fn compact(self) -> String {
         self.to_string().replace(['-', ':'], "")
     }
 
     /// `2026-11-20 19:15:00`, for tables.
-    #[must_use]
     pub fn plain(self) -> String {
         self.to_string().replace('T', " ").replace('Z', "")
     }
 
     /// `19:15:00`.
-    #[must_use]
     pub fn time_of_day(self) -> String {
         format!("{:02}:{:02}:{:02}", self.0 / 3_600 % 24, self.0 / 60 % 60, self.0 % 60)
     }
 
     /// The time since an earlier moment; zero if that is later, as another node's clock may be.
-    #[must_use]
     pub fn since(self, earlier: Moment) -> Duration {
         Duration::from_secs(self.0.saturating_sub(earlier.0))
     }
@@ -54,10 +62,10 @@ impl From<Duration> for Moment {
 
 impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // `time` ends with the year 9999, and a number that was stored or typed may lie beyond it.
-        let (year, month, day) = (OffsetDateTime::UNIX_EPOCH + Duration::from_secs(self.0 % CYCLE)).to_calendar_date();
-        let (year, month) = (u64::from(year.unsigned_abs()) + self.0 / CYCLE * 400, u8::from(month));
-        write!(f, "{year:04}-{month:02}-{day:02}T{}Z", self.time_of_day())
+        // `jiff` ends with the year 9999, and a number that was stored or typed may lie beyond it.
+        let time = TimeZone::UTC.to_datetime(Timestamp::UNIX_EPOCH + Duration::from_secs(self.0 % CYCLE));
+        let year = u64::from(time.year().unsigned_abs()) + self.0 / CYCLE * 400;
+        write!(f, "{year:04}{}", time.strftime("-%m-%dT%TZ"))
     }
 }
 
@@ -66,32 +74,17 @@ impl FromStr for Moment {
 
     /// Also reads the compact form, and Pacemaker's `2026-11-20 20:15:00 +01:00`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        parse(text).ok_or_else(|| ParseMomentError(excerpt(text)))
+        let time = text.replace(" +", "+").replace(" -", "-").replace(" Z", "Z").parse().ok();
+        time.and_then(Moment::of).ok_or_else(|| ParseMomentError(excerpt(text)))
     }
 }
 
-fn parse(text: &str) -> Option<Moment> {
-    let (local, zone) = text.split_at(text.rfind(['Z', '+', '-'])?);
-    let digits = local.replace(['-', ':', 'T', ' '], "");
-    if digits.len() != 14 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let pair = |at: usize| digits[at..at + 2].parse::<u8>().ok();
-    let date = Date::from_calendar_date(digits[..4].parse().ok()?, Month::try_from(pair(4)?).ok()?, pair(6)?).ok()?;
-    let local = date.with_hms(pair(8)?, pair(10)?, pair(12)?).ok()?.assume_utc().unix_timestamp();
-    u64::try_from(local).ok()?.checked_add_signed(-offset(zone)?).map(Moment)
-}
-
-/// The seconds by which `Z`, `+01`, `+0100` or `-03:30` is ahead of UTC.
-fn offset(zone: &str) -> Option<i64> {
-    if zone == "Z" {
-        return Some(0);
-    }
-    let zone_time = zone.strip_prefix(['+', '-'])?;
-    let (hours, minutes) = zone_time.split_once(':').or_else(|| zone_time.split_at_checked(2))?;
-    let minutes = if minutes.is_empty() { "0" } else { minutes };
-    let seconds = i64::from(hours.parse::<u8>().ok()?) * 3_600 + i64::from(minutes.parse::<u8>().ok()?) * 60;
-    Some(if zone.starts_with('-') { -seconds } else { seconds })
+/// The offset from UTC that a text begins with, such as `+05:30`, `-0330` or `+02`, and the rest of that text.
+pub fn leading_offset(text: &str) -> Option<(Offset, &str)> {
+    let rest = text.strip_prefix(['+', '-'])?.trim_start_matches(|c: char| c == ':' || c.is_ascii_digit());
+    let offset = text[..text.len() - rest.len()].trim_end_matches(':');
+    let read = ["%:z", "%z", "%:::z"].into_iter().find_map(|format| BrokenDownTime::parse(format, offset).ok())?;
+    Some((read.offset()?, &text[offset.len()..]))
 }
 
 #[cfg(test)]

@@ -17,31 +17,28 @@ pub struct ParseNodeNameError(String);
 
 impl NodeName {
     /// The reserved name under which the other site appears as one node.
-    pub(crate) const OTHER_SITE: &str = "other_site";
+    pub const OTHER_SITE: &str = "other_site";
 
-    pub(crate) fn other_site() -> Self {
+    pub fn other_site() -> Self {
         NodeName(Self::OTHER_SITE.to_owned())
     }
 
-    pub(crate) fn is_other_site(&self) -> bool {
+    pub fn is_other_site(&self) -> bool {
         self.0 == Self::OTHER_SITE
     }
 
     /// The name as Pacemaker's tools expect it.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// The name as PostgreSQL shows it in `application_name`: truncated to `NAMEDATALEN`, 64 bytes including the
     /// terminator (`pgstat_report_appname` in backend_status.c). Node names are ASCII, so a byte is a character.
-    #[must_use]
     pub fn application_name(&self) -> &str {
         self.0.get(..63).unwrap_or(&self.0)
     }
 
     /// Whether this `application_name` is the node's, in full or as PostgreSQL truncates it.
-    #[must_use]
     pub fn is_named(&self, application_name: &str) -> bool {
         [self.as_str(), self.application_name()].contains(&application_name)
     }

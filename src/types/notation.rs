@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 /// Pacemaker's infinite score.
-pub(crate) const INFINITY: i32 = 1_000_000;
+pub const INFINITY: i32 = 1_000_000;
 
 /// As `crm_get_msec`: a fraction is dropped, and only the beginning of the unit counts.
-pub(crate) fn pacemaker_timeout(text: &str) -> Option<Duration> {
+pub fn pacemaker_timeout(text: &str) -> Option<Duration> {
     let (number, rest) = leading_number(text.trim_start())?;
     let unit = rest.trim_start_matches(|c: char| c == '.' || c.is_ascii_digit()).trim().to_ascii_lowercase();
     Some(match unit.as_bytes() {
@@ -20,7 +20,7 @@ pub(crate) fn pacemaker_timeout(text: &str) -> Option<Duration> {
 }
 
 /// As `crm_parse_interval_spec`, which also takes ISO 8601. Pacemaker uses zero where this is `None`.
-pub(crate) fn pacemaker_interval(text: &str) -> Option<Duration> {
+pub fn pacemaker_interval(text: &str) -> Option<Duration> {
     iso_duration(text).or_else(|| pacemaker_timeout(text))
 }
 
@@ -49,7 +49,7 @@ pub(super) fn iso_duration(text: &str) -> Option<Duration> {
 }
 
 /// As `char2score`: what follows the number is ignored, and no number is 0.
-pub(crate) fn pacemaker_score(text: &str) -> i32 {
+pub fn pacemaker_score(text: &str) -> i32 {
     let text = text.trim_start();
     let magnitude = match text.strip_prefix(['+', '-']).unwrap_or(text) {
         "INFINITY" => INFINITY,

@@ -10,7 +10,7 @@ pub struct Priorities(BTreeMap<NodeName, u32>);
 
 impl Priorities {
     /// 0 is refused: in Patroni it excludes a node, which here takes a constraint.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let entry = |word: &str| {
             let (node, number) = word.rsplit_once(['=', ':'])?;
             Some((node.parse().ok()?, number.parse().ok().filter(|number| *number > 0)?))
@@ -23,17 +23,16 @@ impl Priorities {
     }
 
     /// A node's priority. The highest is preferred.
-    #[must_use]
     pub fn of(&self, node: &NodeName) -> u32 {
         self.0.get(node).copied().unwrap_or(1)
     }
 
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = &NodeName> {
+    pub fn nodes(&self) -> impl Iterator<Item = &NodeName> {
         self.0.keys()
     }
 
     /// The priorities under which a node with more usable failover slots comes first.
-    pub(crate) fn after_slots(mut self, slots: &BTreeMap<NodeName, u32>) -> Self {
+    pub fn after_slots(mut self, slots: &BTreeMap<NodeName, u32>) -> Self {
         let highest = self.0.values().copied().max().unwrap_or(1);
         for (node, count) in slots {
             self.0.insert(node.clone(), self.of(node).saturating_add(count.saturating_mul(highest)));
@@ -42,7 +41,7 @@ impl Priorities {
     }
 
     /// The priorities under which these nodes come before all others.
-    pub(crate) fn preferring<'a>(mut self, nodes: impl Iterator<Item = &'a NodeName>) -> Self {
+    pub fn preferring<'a>(mut self, nodes: impl Iterator<Item = &'a NodeName>) -> Self {
         let highest = self.0.values().copied().max().unwrap_or(1);
         for node in nodes {
             self.0.insert(node.clone(), self.of(node).saturating_add(highest));

@@ -50,6 +50,8 @@ pub struct KeptAside {
     pub bytes: Option<u64>,
     /// The commits in it that the primary lacks.
     pub commits: LostCommits,
+    /// `None` unless an upgrade or its rollback has kept it.
+    pub version: Option<KeptVersion>,
 }
 
 /// The commits of clients that a kept directory holds, and the primary lacks.
@@ -66,7 +68,7 @@ pub enum LostCommits {
 }
 
 impl LostCommits {
-    pub(crate) fn count(self) -> Option<u64> {
+    pub fn count(self) -> Option<u64> {
         match self {
             LostCommits::None => Some(0),
             LostCommits::Unacknowledged(count) | LostCommits::MaybeAcknowledged(count) => Some(count),
@@ -74,25 +76,23 @@ impl LostCommits {
         }
     }
 
-    pub(crate) fn may_exist(self) -> bool {
+    pub fn may_exist(self) -> bool {
         self != LostCommits::None
     }
 
     /// Only a person removes such commits.
-    pub(crate) fn may_be_acknowledged(self) -> bool {
+    pub fn may_be_acknowledged(self) -> bool {
         matches!(self, LostCommits::MaybeAcknowledged(_) | LostCommits::Unknown)
     }
 }
 
 impl KeptAside {
     /// When it was kept.
-    #[must_use]
     pub fn since(&self) -> Option<Moment> {
         self.name.split('-').next()?.parse().ok()
     }
 
     /// Where the WAL that a rewind has kept leaves the cluster's history. A clone keeps everything, and names no fork.
-    #[must_use]
     pub fn fork(&self) -> Option<Position> {
         let (timeline, fork) = self.name.split_once('-')?.1.split_once('-')?;
         let end = fork.replace('-', "/").parse().ok().filter(|end| *end != Lsn(0))?;
@@ -102,14 +102,11 @@ impl KeptAside {
 
 /// What an upgrade or its rollback has kept aside: the data directory of another major version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct KeptVersion {
-    pub(crate) major: u32,
+pub struct KeptVersion {
+    pub major: u32,
     /// It shares its files with a later version's directory, and must never be started.
-    pub(crate) is_linked: bool,
+    pub is_linked: bool,
 }
-
-/// An entry in a node's list.
-pub(crate) type KeptEntry = (KeptAside, Option<KeptVersion>);
 
 /// How a node came to be the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,7 +126,6 @@ impl Succession {
     pub const ALL: [Self; 4] = [Self::Switchover, Self::Failover, Self::InPlace, Self::ColdStart];
 
     /// Its name for people.
-    #[must_use]
     pub fn words(self) -> &'static str {
         match self {
             Self::Switchover => "switchover",
@@ -166,7 +162,7 @@ pub struct Promotion {
 impl Promotion {
     /// How it came about. An activation, a restore and an upgrade are stored as cold starts, which every version can
     /// read. Nobody asks for a real one.
-    pub(crate) fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         if self.previous.as_ref().is_some_and(NodeName::is_other_site) {
             "activation"
         } else if self.how == Succession::ColdStart && self.who.is_some() {
@@ -177,7 +173,6 @@ impl Promotion {
     }
 
     /// `failover from srv3`, or `cold start`.
-    #[must_use]
     pub fn how_in_words(&self) -> String {
         match (self.how, &self.previous) {
             (Succession::Switchover | Succession::Failover, Some(from)) => format!("{} from {from}", self.how.words()),

@@ -25,26 +25,22 @@ impl Score {
     pub const PRIMARY: Score = Score(1001);
 
     /// The score of the standby with this rank by position, 0 being the best.
-    #[must_use]
     pub fn of_rank(rank: usize) -> Score {
         let steps = i32::try_from(rank).unwrap_or(i32::MAX).saturating_mul(10);
         Score((1000_i32.saturating_sub(steps)).max(Self::LAST.0 + 1))
     }
 
     /// Its value.
-    #[must_use]
     pub fn number(self) -> i32 {
         self.0
     }
 
     /// Its value for a table.
-    #[must_use]
     pub fn brief(self) -> String {
         if self == Score::NEVER { "-INF".to_owned() } else { self.to_string() }
     }
 
     /// Whether Pacemaker may promote a node with this score.
-    #[must_use]
     pub fn allows_promotion(self) -> bool {
         self.0 > 0
     }

@@ -5,12 +5,12 @@
 const WITH_VALUE: &str = "BCcDdfhkNoprStW-";
 
 /// The value that the parameter `start_opts` gives to a setting.
-pub(crate) fn start_option(start_opts: &str, name: &str) -> Option<String> {
+pub fn start_option(start_opts: &str, name: &str) -> Option<String> {
     given_settings(&split_words(start_opts)?).into_iter().rfind(|(given, _)| given == name).map(|(_, value)| value)
 }
 
 /// The names and values that these arguments set, in their order.
-pub(crate) fn given_settings(arguments: &[String]) -> Vec<(String, String)> {
+pub fn given_settings(arguments: &[String]) -> Vec<(String, String)> {
     let (mut settings, mut arguments) = (Vec::new(), arguments.iter().map(String::as_str));
     while let Some(argument) = arguments.next() {
         let letters = argument.strip_prefix('-').unwrap_or_default();
@@ -35,7 +35,7 @@ pub(crate) fn given_settings(arguments: &[String]) -> Vec<(String, String)> {
 /// Splits as a shell does: at blanks; single and double quotes group, and a backslash takes the next character literally
 /// or continues a line. Within double quotes it stays, unless that character is special there.
 /// Nothing is expanded. `None` when a quote is not closed.
-pub(crate) fn split_words(text: &str) -> Option<Vec<String>> {
+pub fn split_words(text: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote: Option<char> = None;

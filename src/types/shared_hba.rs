@@ -12,17 +12,17 @@ const SECRETS: [&str; 2] = ["ldapbindpasswd", "radiussecret"];
 
 /// Lines of `pg_hba.conf` without comments, with one blank between fields. The parameter has `;` between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct SharedHba(pub(crate) Vec<String>);
+pub struct SharedHba(pub Vec<String>);
 
 impl SharedHba {
     /// The lines of a file, whatever they say.
-    pub(crate) fn of_file(text: &str) -> Self {
+    pub fn of_file(text: &str) -> Self {
         let lines = logical_lines(text.trim_start_matches('\u{feff}')).into_iter().map(|(_, line)| canonical(&line));
         SharedHba(lines.filter(|line| !line.is_empty()).collect())
     }
 
     /// Reads the parameter. No message quotes a rule, which may hold a secret.
-    pub(crate) fn of_parameter(text: &str) -> Result<Self, String> {
+    pub fn of_parameter(text: &str) -> Result<Self, String> {
         if text.len() > LONGEST {
             return Err(format!("the rules have {} bytes; at most {LONGEST} are allowed", text.len()));
         }
@@ -43,24 +43,24 @@ impl SharedHba {
     }
 
     /// The parameter's value. It is ASCII, which Pacemaker 2.1.5 needs before a quote.
-    pub(crate) fn stored(&self) -> String {
+    pub fn stored(&self) -> String {
         escaped(&self.0.join("; "))
     }
 
     /// The rules as a file has them.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         self.0.iter().map(|line| format!("{line}\n")).collect()
     }
 
     /// The lines, each cut off at its first secret. A node's own file may have some.
-    pub(crate) fn without_secrets(&self) -> Vec<String> {
+    pub fn without_secrets(&self) -> Vec<String> {
         let cut = |line: &String| Some(format!("{}...", &line[..SECRETS.iter().filter_map(|it| line.find(it)).min()?]));
         self.0.iter().map(|line| cut(line).unwrap_or_else(|| line.clone())).collect()
     }
 
     /// The same for files that admit the same clients. Each node may have its own lines that keep it from streaming from
     /// itself.
-    pub(crate) fn fingerprint(&self) -> u64 {
+    pub fn fingerprint(&self) -> u64 {
         let is_own =
             |line: &&str| rules(line).iter().any(|it| it.method == "reject" && it.databases == ["replication"]);
         stable_hash(&self.0.iter().map(String::as_str).filter(|line| !is_own(line)).collect::<Vec<_>>().join("\n"))
@@ -81,22 +81,22 @@ fn objection(line: &str) -> Option<&'static str> {
 
 /// What a node has made of the parameter.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HbaReport {
+pub struct HbaReport {
     /// The [`stable_hash`] of the value that it has seen.
-    pub(crate) parameter: u64,
+    pub parameter: u64,
     /// The [`SharedHba::fingerprint`] of its file, if that can be read.
-    pub(crate) file: Option<u64>,
+    pub file: Option<u64>,
     /// Why the file is not as the parameter says.
-    pub(crate) refusal: Option<String>,
+    pub refusal: Option<String>,
 }
 
 impl HbaReport {
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let file = self.file.map_or("-".to_owned(), |file| file.to_string());
         format!("{} {file} {}", self.parameter, self.refusal.as_deref().unwrap_or_default()).trim_end().to_owned()
     }
 
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let mut words = text.splitn(3, ' ');
         let (parameter, file) = (words.next()?.parse().ok()?, words.next()?.parse().ok());
         Some(HbaReport { parameter, file, refusal: words.next().map(str::to_owned) })

@@ -40,15 +40,11 @@ pub struct SharedSettings(BTreeMap<String, String>);
 
 impl SharedSettings {
     /// The values by name, without quotes.
-    #[must_use]
     pub fn values(&self) -> &BTreeMap<String, String> {
         &self.0
     }
 
     /// Takes in one `name=value` of a command line, or one line `name = 'value'`.
-    ///
-    /// # Errors
-    /// Why it is malformed or not allowed.
     pub fn set(&mut self, assignment: &str) -> Result<(), String> {
         let Assignment { name, value, doubt } = argument(assignment)?;
         doubt.map_or_else(|| self.insert(name, value), Err)
@@ -56,7 +52,7 @@ impl SharedSettings {
 
     /// Like `parse`, but it also refuses what is probably not meant as it is read. The agent applies such a value,
     /// since it may have been in effect for long.
-    pub(crate) fn typed(text: &str) -> Result<Self, String> {
+    pub fn typed(text: &str) -> Result<Self, String> {
         let settings = text.parse()?;
         assignments(text)?.into_iter().find_map(|it| it.doubt).map_or(Ok(settings), Err)
     }
@@ -74,7 +70,7 @@ impl SharedSettings {
     }
 
     /// Whether a setting is left to each node, like its port or its `primary_conninfo`.
-    pub(crate) fn is_left_to_nodes(name: &str) -> bool {
+    pub fn is_left_to_nodes(name: &str) -> bool {
         objection_to_name(name).is_some()
     }
 
@@ -84,7 +80,6 @@ impl SharedSettings {
     }
 
     /// Each setting as [`Self::set`] takes it.
-    #[must_use]
     pub fn assignments(&self) -> Vec<String> {
         let assignment = |(name, value): (&String, &String)| match value.parse::<i64>() {
             Ok(_) => format!("{name} = {value}"),
@@ -96,7 +91,7 @@ impl SharedSettings {
     /// The text for the CIB. Pacemaker 2.1.5 stops escaping at the first character beyond ASCII (`crm_xml_escape`), and
     /// then writes XML that is not well-formed. Earlier agents cannot read escapes, so they are used only in that case, and
     /// not if the `present` text shows that this Pacemaker copes.
-    pub(crate) fn stored(&self, present: &str) -> String {
+    pub fn stored(&self, present: &str) -> String {
         let is_risky = |text: &str| text.trim_start_matches(|c: char| c.is_ascii()).contains(['<', '&', '"']);
         let plain = self.to_string();
         if !is_risky(&plain) || is_risky(present) {
@@ -107,14 +102,12 @@ impl SharedSettings {
     }
 
     /// Whether they let a commit be acknowledged before a synchronous standby has flushed it.
-    #[must_use]
     pub fn weaken_commits(&self) -> bool {
         let is_safe = |value: &String| is_on(value) || value.eq_ignore_ascii_case("remote_apply");
         !self.0.get("synchronous_commit").is_none_or(is_safe)
     }
 
     /// The same for equal settings, however they were written.
-    #[must_use]
     pub fn digest(&self) -> u64 {
         stable_hash(&self.to_string())
     }

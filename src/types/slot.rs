@@ -27,7 +27,6 @@ pub struct SlotName(String);
 impl SlotName {
     /// The slot of a node. Different nodes have different slots: a plain name stays as it is, any other one is
     /// made readable and gets a hash of the original.
-    #[must_use]
     pub fn of(node: &NodeName) -> SlotName {
         let name = node.as_str();
         if is_plain(name) && name.len() <= LONGEST - PREFIX.len() && !looks_hashed(name) {
@@ -40,14 +39,12 @@ impl SlotName {
     }
 
     /// The name, if it can be one of the agent's.
-    #[must_use]
     pub fn recognized(name: &str) -> Option<SlotName> {
         let ours = name.len() <= LONGEST && name.len() > PREFIX.len() && name.starts_with(PREFIX) && is_plain(name);
         ours.then(|| SlotName(name.to_owned()))
     }
 
     /// The name as SQL expects it between quotes.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -103,13 +100,11 @@ pub struct Hold(pub BTreeMap<NodeName, Option<Lsn>>);
 
 impl Hold {
     /// Whether the primary has a slot for the node.
-    #[must_use]
     pub fn lists(&self, node: &NodeName) -> bool {
         self.0.contains_key(node)
     }
 
     /// Adds the primary that published this hold as a member.
-    #[must_use]
     pub fn by(mut self, primary: NodeName) -> Hold {
         self.0.entry(primary).or_insert(None);
         self
@@ -132,7 +127,6 @@ pub struct Members {
 
 impl Members {
     /// All nodes except `own`, by the names of their slots.
-    #[must_use]
     pub fn others(&self, own: &NodeName) -> BTreeMap<SlotName, &NodeName> {
         let others = self.nodes.iter().chain(&self.instances).filter(|node| *node != own);
         others.map(|node| (SlotName::of(node), node)).collect()

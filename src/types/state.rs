@@ -77,7 +77,6 @@ pub enum SenderState {
 
 impl SenderState {
     /// Reads the column, which is null when it is hidden.
-    #[must_use]
     pub fn of(column: Option<&str>) -> Self {
         match column.unwrap_or_default() {
             "startup" => SenderState::Startup,
@@ -91,7 +90,6 @@ impl SenderState {
     }
 
     /// Whether a standby may be receiving WAL. A hidden or unknown state gets the benefit of the doubt.
-    #[must_use]
     pub fn may_send_wal(self) -> bool {
         match self {
             SenderState::Catchup | SenderState::Streaming | SenderState::Hidden | SenderState::Unknown => true,
@@ -123,7 +121,6 @@ pub enum ControlState {
 
 impl ControlState {
     /// Reads the words that `pg_controldata` prints with `LC_ALL=C`.
-    #[must_use]
     pub fn of(words: &str) -> Self {
         let known = [
             Self::StartingUp,

@@ -26,13 +26,11 @@ pub struct Claim {
 
 impl Claim {
     /// The claim of a primary that acknowledges commits by itself. It is true under any setting.
-    #[must_use]
     pub fn alone(primary: &NodeName) -> Self {
         Claim { copies: 1, nodes: Nodes::from([primary.clone()]) }
     }
 
     /// Whether it claims at least one copy, and no more than it has nodes.
-    #[must_use]
     pub fn is_possible(&self) -> bool {
         (1..=self.nodes.len()).contains(&self.copies)
     }
@@ -58,7 +56,6 @@ pub enum Recorded {
 
 impl Recorded {
     /// The claim, whichever database it is about.
-    #[must_use]
     pub fn claim(&self) -> Option<&Claim> {
         match self {
             Recorded::Claim(_, claim) => Some(claim),
@@ -67,7 +64,6 @@ impl Recorded {
     }
 
     /// The record as it binds a database. One about another database does not; in doubt it does.
-    #[must_use]
     pub fn for_system(&self, own: impl FnOnce() -> Option<SystemId>) -> Recorded {
         match self {
             Recorded::Claim(system, _) if own().is_some_and(|own| own != *system) => Recorded::Absent,
@@ -109,7 +105,6 @@ impl StandbyNames {
     pub const NONE: StandbyNames = StandbyNames { method: SyncMethod::Any, count: 0, names: Vec::new() };
 
     /// The setting that waits for `count` of `names`.
-    #[must_use]
     pub fn new(method: SyncMethod, count: usize, names: Vec<NodeName>) -> Self {
         if count == 0 { Self::NONE } else { StandbyNames { method, count, names } }
     }

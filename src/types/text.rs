@@ -5,59 +5,52 @@ use std::time::Duration;
 use super::notation::{iso_duration, leading_number};
 
 /// A value in single quotes, as `postgresql.conf` and `ALTER SYSTEM` write it. With an `E` in front it is an SQL string constant.
-#[must_use]
 pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
 /// Text as the content of an XML element or attribute.
-#[must_use]
 pub fn for_xml(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 /// The beginning of untrusted text, escaped for a message.
-#[must_use]
 pub fn excerpt(text: &str) -> String {
     text.chars().take(40).flat_map(char::escape_default).collect()
 }
 
 /// As `crm_str_to_boolean` in Pacemaker's strings.c.
-#[must_use]
 pub fn is_true(value: &str) -> bool {
     ["true", "on", "yes", "y", "1"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 /// The opposite of [`is_true`]. For a word that is neither, Pacemaker mostly takes the default.
-pub(crate) fn is_false(value: &str) -> bool {
+pub fn is_false(value: &str) -> bool {
     ["false", "off", "no", "n", "0"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 /// FNV-1a. Unlike the standard library's hash, it is the same on every node and in every version of the agent.
-#[must_use]
 pub fn stable_hash(text: &str) -> u64 {
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
     text.bytes().fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 /// Text as one word of a command that a person will paste into a shell.
-#[must_use]
 pub fn for_shell(text: &str) -> String {
     let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:=,@".contains(c));
     if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r#"'"'"'"#)) }
 }
 
 /// A command line by which root runs a program as another user. With root's own terminal, that user could type into it.
-pub(crate) fn as_user(user: &str, words: &[impl AsRef<str>]) -> String {
+pub fn as_user(user: &str, words: &[impl AsRef<str>]) -> String {
     let line = joined(words.iter().map(|word| for_shell(word.as_ref())), " ");
     format!("runuser --pty -u {} -- {line}", for_shell(user))
 }
 
 /// The options for a `psql` in such a line. In a script its new terminal has no size, so a pager would wait after any row.
-pub(crate) const PSQL_OPTIONS: [&str; 3] = ["-X", "-P", "pager=off"];
+pub const PSQL_OPTIONS: [&str; 3] = ["-X", "-P", "pager=off"];
 
 /// `512 B`, `18 kB`, `1.2 GB`; `0` for nothing. The units are powers of 1024, as in PostgreSQL.
-#[must_use]
 pub fn size(bytes: u64) -> String {
     let units = [(40, "TB"), (30, "GB"), (20, "MB"), (10, "kB")];
     match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
@@ -69,7 +62,6 @@ pub fn size(bytes: u64) -> String {
 }
 
 /// Reads `4096`, `512kB`, `16M`, `16 MiB` or `1.5GB`, in any case.
-#[must_use]
 pub fn parse_size(text: &str) -> Option<u64> {
     let text = text.trim().to_ascii_lowercase();
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len()));
@@ -88,7 +80,6 @@ pub fn parse_size(text: &str) -> Option<u64> {
 }
 
 /// `0.8 s`, `41 s`, `4 min`, `3 h 5 min`, `2 d 4 h`.
-#[must_use]
 pub fn span(time: Duration) -> String {
     match time.as_secs() {
         seconds @ 0..10 => format!("{} s", tenths(seconds * 10 + u64::from(time.subsec_millis() / 100))),
@@ -100,7 +91,6 @@ pub fn span(time: Duration) -> String {
 }
 
 /// Reads `90`, `500ms`, `30min`, `2 hours`, `1h30m` or `PT90S`, in any case. A bare number means seconds, as in Pacemaker.
-#[must_use]
 pub fn parse_span(text: &str) -> Option<Duration> {
     let text = text.trim().to_ascii_lowercase();
     if text.starts_with('p') {
@@ -129,12 +119,12 @@ fn tenths(tenths: u64) -> String {
 }
 
 /// The items with a separator between them.
-pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+pub fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 /// The bytes of `encode(..., 'hex')`.
-pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
+pub fn from_hex(text: &str) -> Option<Vec<u8>> {
     data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
 }
 

@@ -15,15 +15,15 @@ const COMPRESSES: u32 = 15;
 
 /// The values are those of [`Transfer::parse_rate`] and [`Transfer::parse_compression`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Transfer {
-    pub(crate) max_rate: Option<u64>,
-    pub(crate) compression: Option<String>,
+pub struct Transfer {
+    pub max_rate: Option<u64>,
+    pub compression: Option<String>,
 }
 
 impl Transfer {
     /// Reads `50MB` or `50MB/s` as bytes per second, and `0` as no limit. Any other number needs a unit, since it means
     /// kilobytes to `pg_basebackup`, and bytes in the other parameters.
-    pub(crate) fn parse_rate(text: &str) -> Option<Option<u64>> {
+    pub fn parse_rate(text: &str) -> Option<Option<u64>> {
         let text = text.trim().trim_end_matches("/s");
         if text == "0" {
             return Some(None);
@@ -34,7 +34,7 @@ impl Transfer {
     }
 
     /// Reads `none`, `lz4` or `zstd:3`, in any case.
-    pub(crate) fn parse_compression(text: &str) -> Option<Option<String>> {
+    pub fn parse_compression(text: &str) -> Option<Option<String>> {
         let text = text.trim().to_ascii_lowercase();
         if text == "none" {
             return Some(None);
@@ -47,14 +47,14 @@ impl Transfer {
     }
 
     /// Why a source of this major version cannot send the copy so. The caller adds the cure.
-    pub(crate) fn objection(&self, major: u32) -> Option<String> {
+    pub fn objection(&self, major: u32) -> Option<String> {
         (self.compression.is_some() && major < COMPRESSES).then(|| {
             format!("a copy can be compressed only from PostgreSQL {COMPRESSES} on, and the source has {major}")
         })
     }
 
     /// The options of `pg_basebackup`. In its plain format it unpacks what the server has compressed.
-    pub(crate) fn options(&self) -> Vec<String> {
+    pub fn options(&self) -> Vec<String> {
         let rate = self.max_rate.map(|bytes| format!("--max-rate={}k", bytes >> 10));
         let compression = self.compression.as_ref().map(|method| format!("--compress=server-{method}"));
         rate.into_iter().chain(compression).collect()

@@ -31,7 +31,6 @@ impl From<Position> for Reach {
 
 impl Reach {
     /// The end of its WAL.
-    #[must_use]
     pub fn end(&self) -> Lsn {
         self.position.end
     }
@@ -69,7 +68,6 @@ pub enum Vote {
 
 impl Vote {
     /// The end of its WAL, if known.
-    #[must_use]
     pub fn reach(&self) -> Option<&Reach> {
         match self {
             Vote::At(reach) => Some(reach),
@@ -83,13 +81,11 @@ impl Vote {
     }
 
     /// Whether asking again may give a better answer.
-    #[must_use]
     pub fn may_change(&self) -> bool {
         matches!(self, Vote::Unknown { .. } | Vote::Silent)
     }
 
     /// A lower bound for its position.
-    #[must_use]
     pub fn at_least(&self) -> Option<Position> {
         match self {
             Vote::At(reach) => Some(reach.position),

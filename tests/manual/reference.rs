@@ -2,8 +2,8 @@
 
 use std::{env, fs};
 
-use pgbaton::ocf::{ADVISED, Advised, CLONE_ATTRIBUTES, DESCRIPTION};
-use pgbaton::parameters::{Entry, TABLE, Unset};
+use pgbaton::internals::ocf::{ADVISED, Advised, CLONE_ATTRIBUTES, DESCRIPTION};
+use pgbaton::internals::parameters::{Entry, TABLE, Unset};
 
 use crate::{path, read};
 

@@ -2,12 +2,12 @@
 
 use std::convert::Infallible;
 
-use pgbaton::policy::election::ballots::vote_of;
-use pgbaton::policy::election::candidacy::{Disqualification, OnRecord};
-use pgbaton::policy::election::count::{Questions, Round, verdict};
-use pgbaton::policy::election::durable::Durable;
-use pgbaton::policy::election::rules::Verdict;
-use pgbaton::types::{Ballot, NodeName, SystemId, Timeline, Vote};
+use pgbaton::internals::policy::election::ballots::vote_of;
+use pgbaton::internals::policy::election::candidacy::{Disqualification, OnRecord};
+use pgbaton::internals::policy::election::count::{Questions, Round, verdict};
+use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::rules::Verdict;
+use pgbaton::internals::types::{Ballot, NodeName, SystemId, Timeline, Vote};
 
 /// Whether the candidate, which is one of the voters, is promoted with the WAL that it has.
 pub(crate) fn elects(candidate: &NodeName, votes: Vec<(NodeName, Vote)>, records: &Durable, system: SystemId) -> bool {

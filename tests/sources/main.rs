@@ -27,12 +27,8 @@ fn rooms_import_only_what_is_below_them() {
         ("types/mod.rs", "mod tests { use crate::policy::f; }"),
         ("ocf/mod.rs", "use crate::{types::Lsn, policy};"),
         ("util.rs", ""),
-        ("compat/mod.rs", "pub fn old() { crate::policy::f() }"),
-        ("cluster/mod.rs", "pub use crate::compat::old;"),
-        ("agent/mod.rs", "fn f() { crate::cluster::old() }"),
     ]);
     let found = [
-        "agent/mod.rs imports compat/mod.rs",
         "ocf/mod.rs imports policy/mod.rs",
         "policy/mod.rs imports sys/mod.rs",
         "sys/mod.rs imports types/mod.rs",

@@ -10,7 +10,7 @@ use syn::{Expr, ImplItem, Item, Type};
 use crate::tree::{Name, Source, Tree};
 
 /// Each room, and the rooms that it may import.
-const ROOMS: [(&str, &[&str]); 12] = [
+const ROOMS: [(&str, &[&str]); 11] = [
     ("secret_names", &[]),
     ("types", &[]),
     ("sys", &["secret_names"]),
@@ -22,14 +22,7 @@ const ROOMS: [(&str, &[&str]); 12] = [
     ("survey", &["types", "sys", "parameters", "policy", "instance", "cluster"]),
     ("agent", &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf"]),
     ("operator", &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf"]),
-    (COMPAT, &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf", "agent", "operator"]),
 ];
-
-/// The adapters for released items. Every room may pass them on under their old paths, and none may use them.
-const COMPAT: &str = "compat";
-
-/// The one exception: who may read the sentences of nodes that publish no typed word.
-const OLDER_NODES: (&str, &str) = ("cluster", "compat/older_nodes.rs");
 
 const PURE_ROOMS: [&str; 4] = ["policy", "types", "parameters", "secret_names"];
 
@@ -45,15 +38,16 @@ const MOST_METHODS: usize = 25;
 
 pub(crate) fn forbidden_imports(tree: &Tree) -> Vec<String> {
     let mut found = BTreeSet::new();
-    for (module, source) in tree.0.iter().filter(|(_, source)| !["lib.rs", "main.rs"].contains(&source.room())) {
+    for (module, source) in
+        tree.0.iter().filter(|(_, source)| !["lib.rs", "main.rs", "internals.rs"].contains(&source.room()))
+    {
         let Some((room, allowed)) = ROOMS.iter().find(|(room, _)| *room == source.room()) else {
             found.insert(format!("{} is in no room", source.path));
             continue;
         };
         let definers = |names: Vec<Name>| Vec::from_iter(names.iter().filter_map(|name| tree.definer(module, name)));
         let mut others = definers(source.names());
-        others.extend(definers(source.exports()).into_iter().filter(|other| other.room() != COMPAT));
-        others.retain(|other| (*room, other.path.as_str()) != OLDER_NODES);
+        others.extend(definers(source.exports()));
         let forbidden = others.into_iter().filter(|other| other.room() != *room && !allowed.contains(&other.room()));
         found.extend(forbidden.map(|other| format!("{} imports {}", source.path, other.path)));
     }

@@ -11,7 +11,7 @@ use std::{fs, io};
 
 use clap::Command;
 use clap_complete::{Generator, Shell};
-use pgbaton::operator::whole_command_line;
+use pgbaton::internals::operator::whole_command_line;
 
 fn main() -> io::Result<()> {
     files()?.into_iter().try_for_each(|(path, text)| fs::write(path, text))

@@ -3,7 +3,7 @@
 use std::{fs, process};
 
 use clap::Command;
-use pgbaton::operator::whole_command_line;
+use pgbaton::internals::operator::whole_command_line;
 
 use crate::{files, manual, packaging};
 

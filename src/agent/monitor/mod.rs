@@ -26,7 +26,7 @@ use crate::types::{ExitCode, Failure, Role};
 
 /// Reports whether the instance runs, and in which role. A deferred start or a rejoin in progress answers for itself;
 /// otherwise the server is observed, with a short wait for transient states.
-pub(crate) fn run(cx: &mut Context) -> Outcome {
+pub fn run(cx: &mut Context) -> Outcome {
     let probe = cx.request.meta.probe;
     if probe {
         cx.notes.forget_on(Event::Probe);

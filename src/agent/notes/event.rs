@@ -3,7 +3,7 @@
 use crate::ocf::Operation;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
+pub enum Event {
     /// A probe begins, as after a boot or a restart of Pacemaker. Such a restart takes the node's attributes and leaves
     /// the notes, so what a stop does not withdraw is to be published again, even if the instance is found stopped.
     Probe,
@@ -39,7 +39,7 @@ pub(crate) enum Event {
 
 impl Event {
     /// Whether the cluster may have other instances now, or another primary.
-    pub(crate) fn may_change_instances(self) -> bool {
+    pub fn may_change_instances(self) -> bool {
         matches!(self, Event::Completed(Operation::Start | Operation::Stop | Operation::Promote))
     }
 }

@@ -15,7 +15,7 @@ const MOST_LASTING: usize = 16;
 /// The messages that the next monitor need not repeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Logged {
+pub struct Logged {
     /// The recent warnings of monitors, by their gist.
     #[serde(rename = "recent_warnings")]
     recent: BTreeMap<String, Warning>,
@@ -27,7 +27,7 @@ pub(crate) struct Logged {
 /// A warning of one or more monitors.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Warning {
+pub struct Warning {
     pub(super) text: String,
     /// In how many monitors it has applied.
     pub(super) monitors: u64,

@@ -112,7 +112,7 @@ impl Notes {
     }
 
     /// Has each part forget what the event makes obsolete.
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         self.archiving.forget_on(event);
         self.about.forget_on(event);
         self.configuration.forget_on(event);

@@ -38,17 +38,17 @@ static LAST: Memo<Notes> = Memo::empty();
 
 /// The file in which the notes of one resource are kept.
 #[derive(Debug)]
-pub(crate) struct Notebook {
+pub struct Notebook {
     path: PathBuf,
 }
 
 impl Notebook {
-    pub(crate) fn new(directory: &Path, resource: &str) -> Self {
+    pub fn new(directory: &Path, resource: &str) -> Self {
         Notebook { path: directory.join(format!("pgbaton-{resource}.json")) }
     }
 
     /// Reads the notes; missing ones are empty.
-    pub(crate) fn load(&self) -> Notes {
+    pub fn load(&self) -> Notes {
         let interpret = |text: &str| {
             let notes = parse(text);
             if notes.is_none() && !text.is_empty() {
@@ -65,7 +65,7 @@ impl Notebook {
     }
 
     /// Writes the notes when they differ from `before`.
-    pub(crate) fn save(&self, notes: &Notes, before: &Notes) {
+    pub fn save(&self, notes: &Notes, before: &Notes) {
         if notes == before {
             return;
         }
@@ -86,7 +86,7 @@ impl Notebook {
     }
 
     /// Reads, changes and writes the notes.
-    pub(crate) fn change(&self, change: impl FnOnce(&mut Notes)) {
+    pub fn change(&self, change: impl FnOnce(&mut Notes)) {
         let before = self.load();
         let mut notes = before.clone();
         change(&mut notes);
@@ -94,12 +94,12 @@ impl Notebook {
     }
 
     /// Drops the notes that the event makes obsolete.
-    pub(crate) fn forget_on(&self, event: Event) {
+    pub fn forget_on(&self, event: Event) {
         self.change(|notes| notes.forget_on(event));
     }
 
     /// Whether this timer has run for `pause`, or was never started. If so, it starts again.
-    pub(crate) fn restart_if_due(&self, timer: fn(&mut Notes) -> &mut Option<Timer>, pause: Duration) -> bool {
+    pub fn restart_if_due(&self, timer: fn(&mut Notes) -> &mut Option<Timer>, pause: Duration) -> bool {
         let is_due = timer(&mut self.load()).is_none_or(|last| last.has_run(pause));
         if is_due {
             self.change(|notes| *timer(notes) = Some(Timer::now()));
@@ -108,12 +108,12 @@ impl Notebook {
     }
 
     /// Before a monitor, whose warnings are logged only when they begin to apply and when they end.
-    pub(crate) fn omit_known_warnings(&self) {
+    pub fn omit_known_warnings(&self) {
         repeats::omit_warnings(self.load().logged.known_warnings());
     }
 
     /// After that monitor.
-    pub(crate) fn note_warnings(&self) {
+    pub fn note_warnings(&self) {
         let seen = repeats::take_warnings();
         self.change(|notes| {
             for ended in notes.logged.take_in(seen, ms_since_boot()) {

@@ -15,36 +15,36 @@ use crate::sys::ms_since_boot;
 /// Releases have stored both kinds, as milliseconds with and without a sign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Number", into = "Number")]
-pub(crate) struct Timer(i128);
+pub struct Timer(i128);
 
 impl Timer {
     /// The boot itself, and the default.
-    pub(crate) const DUE: Timer = Timer(0);
-    pub(crate) const NEVER: Timer = Timer(u64::MAX as i128);
+    pub const DUE: Timer = Timer(0);
+    pub const NEVER: Timer = Timer(u64::MAX as i128);
 
-    pub(crate) fn now() -> Timer {
+    pub fn now() -> Timer {
         Timer(ms_since_boot().into())
     }
 
-    pub(crate) fn after(pause: Duration) -> Timer {
+    pub fn after(pause: Duration) -> Timer {
         Timer::now().plus(pause)
     }
 
-    pub(crate) fn plus(self, pause: Duration) -> Timer {
+    pub fn plus(self, pause: Duration) -> Timer {
         let ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
         Timer((self.0 + i128::from(ms)).min(Timer::NEVER.0))
     }
 
-    pub(crate) fn is_due(self) -> bool {
+    pub fn is_due(self) -> bool {
         self.0 <= Timer::now().0
     }
 
     /// Zero for a moment in the future.
-    pub(crate) fn elapsed(self) -> Duration {
+    pub fn elapsed(self) -> Duration {
         Duration::from_millis(u64::try_from(Timer::now().0 - self.0).unwrap_or(0))
     }
 
-    pub(crate) fn has_run(self, time: Duration) -> bool {
+    pub fn has_run(self, time: Duration) -> bool {
         self.elapsed() >= time
     }
 }

@@ -15,18 +15,18 @@ use crate::survey::requirements::{
 use crate::types::{ExitCode, Failure};
 
 /// Advice on an order constraint that should not be symmetrical.
-pub(crate) fn check_order(cx: &Context) -> Option<String> {
+pub fn check_order(cx: &Context) -> Option<String> {
     let order = cx.cluster().reversed_order(cx.deadline().at_most(ONE_LOOK)).ok()??;
     Some(advice_on_order(&order))
 }
 
 /// Fails on the problems that `start` checks for before it starts the server.
-pub(crate) fn refuse_bad_environment(cx: &Context) -> Result<(), Failure> {
+pub fn refuse_bad_environment(cx: &Context) -> Result<(), Failure> {
     all_in_one(&[complaints_of_start(&cx.node), check_clone(cx)].concat())
 }
 
 /// The problems with the clone's options.
-pub(crate) fn check_clone(cx: &Context) -> Vec<Failure> {
+pub fn check_clone(cx: &Context) -> Vec<Failure> {
     let meta = &cx.request.meta;
     let complaints = complaints_of_clone(meta.promotable, meta.notify, meta.promoted_max);
     complaints.into_iter().map(|text| Failure::new(ExitCode::Arguments, text)).collect()
@@ -34,7 +34,7 @@ pub(crate) fn check_clone(cx: &Context) -> Vec<Failure> {
 
 /// Stops a server that `start` has just started if its settings are unusable. Asking the server takes a
 /// millisecond; checking before the start would take one program run per setting.
-pub(crate) fn stop_if_misconfigured(cx: &Context, session: Option<&Session>) -> Result<(), Failure> {
+pub fn stop_if_misconfigured(cx: &Context, session: Option<&Session>) -> Result<(), Failure> {
     session.iter().for_each(|session| site::upstream::leave_other_site(cx, session));
     session.iter().for_each(|session| follow::correct_own_name(cx, session));
     let asked = session.and_then(|session| session.settings(&NEEDED_TO_START, cx.deadline()).ok());
@@ -68,12 +68,12 @@ fn verdict_on(cx: &Context, complaints: &[Failure]) -> SettingsVerdict {
 
 /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read
 /// instead.
-pub(crate) fn stop_if_not_hot_standby(cx: &Context) -> Result<(), Failure> {
+pub fn stop_if_not_hot_standby(cx: &Context) -> Result<(), Failure> {
     stop_for(cx, &complaints_of_settings(&cx.node, &["hot_standby"]))
 }
 
 /// Stops the server and fails if there are any complaints.
-pub(crate) fn stop_for(cx: &Context, complaints: &[Failure]) -> Result<(), Failure> {
+pub fn stop_for(cx: &Context, complaints: &[Failure]) -> Result<(), Failure> {
     if !complaints.is_empty() {
         log::warn!("stopping the server that was just started: it cannot work in this cluster");
         let ended = shutdown::stop(cx.instance(), budget(cx.deadline().remaining()), &[], &|| false);
@@ -83,7 +83,7 @@ pub(crate) fn stop_for(cx: &Context, complaints: &[Failure]) -> Result<(), Failu
 }
 
 /// Combines failures into one, with all the reasons and the exit code of the first.
-pub(crate) fn all_in_one(failures: &[Failure]) -> Result<(), Failure> {
+pub fn all_in_one(failures: &[Failure]) -> Result<(), Failure> {
     let Some(first) = failures.first() else { return Ok(()) };
     let reasons: Vec<_> = failures.iter().map(ToString::to_string).collect();
     Err(Failure::new(first.code(), reasons.join(" | ")))

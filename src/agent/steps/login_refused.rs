@@ -19,7 +19,7 @@ use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, SenderState};
 
 /// For a standby: disqualifies it if the primary has gone on without it, and stands for election if there is none.
-pub(crate) fn track_stream_and_stand(cx: &Context) -> Option<Condition> {
+pub fn track_stream_and_stand(cx: &Context) -> Option<Condition> {
     let streams = progress::streams_by_title(cx.instance());
     exclusion::track_stream_or_disqualify(cx, streams);
     // No other node gives it a score: its primary, if there was one, may refuse the agent's login too.
@@ -29,7 +29,7 @@ pub(crate) fn track_stream_and_stand(cx: &Context) -> Option<Condition> {
 }
 
 /// Publishes that this primary is alive and disqualifies absent nodes, provided that the agent promoted this server.
-pub(crate) fn publish_heartbeat(cx: &Context) {
+pub fn publish_heartbeat(cx: &Context) {
     if let Err(failure) = publish_alive(cx, cx.deadline().at_most(TIME)) {
         log::warn!("cannot publish that this primary is alive but unable to see its standbys: {failure}");
     }
@@ -67,7 +67,7 @@ fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
 /// Restores this primary's score in a probe. Restarting cluster services in maintenance mode wipes all scores, and
 /// Pacemaker would demote this primary when maintenance ends, before its first monitor. If another node has a
 /// primary's score by now, that score decides which one stays.
-pub(crate) fn keep_score_of_promoted(cx: &Context) {
+pub fn keep_score_of_promoted(cx: &Context) {
     if !cx.runs_promoted_server() {
         return;
     }

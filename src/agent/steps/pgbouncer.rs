@@ -10,7 +10,7 @@ use crate::sys::start_own_command;
 const LOOK: Duration = Duration::from_secs(1);
 
 /// Runs the promotion, and then has PgBouncer connect to the new primary.
-pub(crate) fn reconnect_after(cx: &Context, promote: fn(&Context) -> Outcome) -> Outcome {
+pub fn reconnect_after(cx: &Context, promote: fn(&Context) -> Outcome) -> Outcome {
     // Pacemaker promotes a reloaded primary once more.
     let is_new_primary = is_used(cx) && !cx.runs_promoted_server();
     let outcome = promote(cx);
@@ -22,14 +22,14 @@ pub(crate) fn reconnect_after(cx: &Context, promote: fn(&Context) -> Outcome) ->
 
 /// After a stop, no monitor may be left, as after the loss of quorum. A stop must not depend on the cluster, so it does
 /// not ask whether PgBouncer is paused.
-pub(crate) fn resume(cx: &Context) {
+pub fn resume(cx: &Context) {
     if is_used(cx) {
         start(cx, "resume");
     }
 }
 
 /// After a monitor: ends a pause that no command watches, and runs a checkpoint that a command has asked for.
-pub(crate) fn start_due_workers(cx: &Context) {
+pub fn start_due_workers(cx: &Context) {
     if !is_used(cx) {
         return;
     }

@@ -13,7 +13,7 @@ use crate::types::{Failure, Position, Role, Vote};
 
 /// Before a launch: notes a backup that an administrator has put in place. A node that the record of synchronous
 /// commits does not name enters it only when it has caught up.
-pub(crate) fn note_if_by_hand(cx: &Context) -> Result<(), Failure> {
+pub fn note_if_by_hand(cx: &Context) -> Result<(), Failure> {
     if !cx.request.in_cluster() || !restored::is_by_hand(cx.instance()) {
         return Ok(());
     }
@@ -26,7 +26,7 @@ pub(crate) fn note_if_by_hand(cx: &Context) -> Result<(), Failure> {
 }
 
 /// For a monitor: finds out how far the instance has to catch up, and removes the note once it has.
-pub(crate) fn track_catch_up(cx: &Context, role: Role, session: Option<&Session>) {
+pub fn track_catch_up(cx: &Context, role: Role, session: Option<&Session>) {
     let instance = cx.instance();
     if !restored::is_noted(instance) {
         return;
@@ -44,7 +44,7 @@ pub(crate) fn track_catch_up(cx: &Context, role: Role, session: Option<&Session>
 }
 
 /// This node's vote, unless it would vouch for commits that the instance may lack.
-pub(crate) fn limit(cx: &Context, vote: Vote, durable: Option<&Durable>) -> Vote {
+pub fn limit(cx: &Context, vote: Vote, durable: Option<&Durable>) -> Vote {
     match restored::is_noted(cx.instance()) && durable.is_none_or(|durable| is_counted_on(cx, durable)) {
         true => vote_of_restored(vote, restored::needed(cx.instance())),
         false => vote,

@@ -18,7 +18,7 @@ use crate::sys::Deadline;
 use crate::types::Role;
 
 /// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
-pub(crate) fn check_and_repair(cx: &Context, session: &Session) -> Option<Condition> {
+pub fn check_and_repair(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
     let (health, course) = remedy::health::track(cx, session, &following);
@@ -72,7 +72,7 @@ fn has_other_collation(cx: &Context, session: &Session) -> bool {
 }
 
 /// The part of that which needs no login.
-pub(crate) fn check_without_login(cx: &Context) {
+pub fn check_without_login(cx: &Context) {
     if progress::streams_by_title(cx.instance()) == Some(true) {
         forget_what_is_past(cx);
     }
@@ -91,7 +91,7 @@ fn condition_of(cx: &Context, following: &Following, session: &Session, deadline
     } else {
         server::replay_condition(cx.instance(), following, session, deadline)
     };
-    if *condition.state().activity() == Activity::NotStreaming {
+    if *condition.state.activity() == Activity::NotStreaming {
         condition = Condition::interrupted(&server::interruption_of_stream(cx.instance(), session, deadline));
     }
     condition

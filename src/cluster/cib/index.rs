@@ -5,12 +5,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
-use crate::cluster::xml::Element;
 use crate::policy::overview::definition::{Operation, Pairs};
+use crate::types::Element;
 use crate::types::{INFINITY, Role, pacemaker_interval, pacemaker_score, pacemaker_timeout};
 
 /// Made in one pass, so that a question about one resource does not cost a search through all.
-pub(crate) struct Index<'a> {
+pub struct Index<'a> {
     root: &'a Element,
     /// Each element that has an id, and the element around it.
     by_id: HashMap<&'a str, (&'a Element, &'a Element)>,
@@ -24,7 +24,7 @@ struct Subject<'a> {
 }
 
 impl<'a> Index<'a> {
-    pub(crate) fn of(root: &'a Element) -> Self {
+    pub fn of(root: &'a Element) -> Self {
         let (mut by_id, mut unseen) = (HashMap::new(), root.at("configuration"));
         while let Some(parent) = unseen.pop() {
             // These ids repeat those of other elements, or may.
@@ -39,38 +39,38 @@ impl<'a> Index<'a> {
     }
 
     /// The sets from the strongest to the weakest. Among equal scores the last one is strongest.
-    pub(crate) fn by_precedence(sets: impl DoubleEndedIterator<Item = &'a Element>) -> Vec<&'a Element> {
+    pub fn by_precedence(sets: impl DoubleEndedIterator<Item = &'a Element>) -> Vec<&'a Element> {
         let mut sets: Vec<_> = sets.rev().collect();
         sets.sort_by_key(|set| (set.get("id") != "cib-bootstrap-options", Reverse(pacemaker_score(set.get("score")))));
         sets
     }
 
-    pub(crate) fn get(&self, id: &str) -> Option<&'a Element> {
+    pub fn get(&self, id: &str) -> Option<&'a Element> {
         self.by_id.get(id).map(|(element, _)| *element)
     }
 
     /// The element that names a primitive's agent: its template, or itself.
-    pub(crate) fn agent(&self, primitive: &'a Element) -> &'a Element {
+    pub fn agent(&self, primitive: &'a Element) -> &'a Element {
         self.get(primitive.get("template")).unwrap_or(primitive)
     }
 
     /// The top-level resource around this one, or itself.
-    pub(crate) fn outermost(&self, resource: &'a Element) -> &'a Element {
+    pub fn outermost(&self, resource: &'a Element) -> &'a Element {
         self.lineage(resource).last().unwrap_or(resource)
     }
 
     /// The pairs in these sets of one element.
-    pub(crate) fn pairs(&self, sets: Vec<&'a Element>) -> Pairs {
+    pub fn pairs(&self, sets: Vec<&'a Element>) -> Pairs {
         self.merged([sets], Subject::default())
     }
 
     /// The cluster properties.
-    pub(crate) fn properties(&self) -> Pairs {
+    pub fn properties(&self) -> Pairs {
         self.pairs(self.root.at("configuration/crm_config/cluster_property_set"))
     }
 
     /// A primitive's `instance_attributes` or `meta_attributes`, with all that it inherits.
-    pub(crate) fn attributes(&self, primitive: &'a Element, tag: &str) -> Pairs {
+    pub fn attributes(&self, primitive: &'a Element, tag: &str) -> Pairs {
         let sets = |holder: &'a Element| {
             self.get(holder.get("template")).into_iter().chain([holder]).flat_map(|it| it.at(tag)).collect()
         };
@@ -80,7 +80,7 @@ impl<'a> Index<'a> {
     }
 
     /// A primitive's operations. Its own replace those of its template that have the same name and role.
-    pub(crate) fn operations(&self, primitive: &'a Element) -> Vec<Operation> {
+    pub fn operations(&self, primitive: &'a Element) -> Vec<Operation> {
         let of = |holder: &'a Element| holder.at("operations").into_iter().flat_map(|it| self.resolved(it).at("op"));
         let key = |op: &'a Element| (op.get("name"), role(op.get("role")) == Some(Role::Primary));
         let inherited = self.get(primitive.get("template")).into_iter().flat_map(of);
@@ -89,13 +89,13 @@ impl<'a> Index<'a> {
     }
 
     /// What `op_defaults` give to this operation, or to any of this primitive.
-    pub(crate) fn default_timeout(&self, primitive: &'a Element, op: Option<&'a Element>) -> Option<String> {
+    pub fn default_timeout(&self, primitive: &'a Element, op: Option<&'a Element>) -> Option<String> {
         let subject = Subject { agent: Some(self.agent(primitive)), op };
         self.merged([self.root.at("configuration/op_defaults/meta_attributes")], subject).remove("timeout")
     }
 
     /// The top-level resources that an id in a constraint stands for.
-    pub(crate) fn named(&self, id: &str) -> Vec<&'a Element> {
+    pub fn named(&self, id: &str) -> Vec<&'a Element> {
         let members = match self.get(id) {
             Some(tag) if tag.tag == "tag" => tag.children.iter().filter_map(|it| self.get(it.get("id"))).collect(),
             resource => Vec::from_iter(resource),

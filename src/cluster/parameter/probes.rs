@@ -12,24 +12,24 @@
 
 use crate::cluster::cib::{Cib, delete};
 use crate::cluster::table::FAIL_COUNT;
-use crate::cluster::xml::Element;
 use crate::cluster::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::overview::definition::Definition;
 use crate::sys::{Deadline, Program};
+use crate::types::Element;
 use crate::types::{NodeName, pacemaker_score};
 
 /// The attribute that changes the definition of a monitor. Its value is a time, so that each write is a change.
 const MARK: &str = "pgbaton_changed_at";
 
 /// The nodes whose last failure is a probe that has found the instance running.
-pub(crate) fn nodes(cib: &Cib, resource: &str) -> Vec<NodeName> {
+pub fn nodes(cib: &Cib, resource: &str) -> Vec<NodeName> {
     let has_entry = |state: &&Element| state.all("lrm_rsc_op").iter().any(|op| is_entry(op, resource));
     let states = cib.root.at("status/node_state").into_iter().filter(has_entry);
     states.filter_map(|state| state.get("uname").parse().ok()).collect()
 }
 
 /// The CIB without those entries, for a simulation.
-pub(crate) fn forgotten(cib: &Cib, resource: &str) -> Cib {
+pub fn forgotten(cib: &Cib, resource: &str) -> Cib {
     cib.edited(&mut |element| element.children.retain(|child| !is_entry(child, resource)))
 }
 
@@ -40,7 +40,7 @@ fn is_entry(op: &Element, resource: &str) -> bool {
 }
 
 /// The sum of a node's fail counts, as the scheduler sees it.
-pub(crate) fn fail_count(cib: &Cib, resource: &str, node: &NodeName) -> i64 {
+pub fn fail_count(cib: &Cib, resource: &str, node: &NodeName) -> i64 {
     let prefix = format!("fail-count-{resource}#");
     let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node.as_str());
     let counts = states.flat_map(|state| state.all("nvpair")).filter(|pair| pair.get("name").starts_with(&prefix));
@@ -48,7 +48,7 @@ pub(crate) fn fail_count(cib: &Cib, resource: &str, node: &NodeName) -> i64 {
 }
 
 /// The nodes that have what [`add_fail_count`] adds. A real failure may have brought their sum back to 0.
-pub(crate) fn with_added_count(cib: &Cib, resource: &str) -> Vec<NodeName> {
+pub fn with_added_count(cib: &Cib, resource: &str) -> Vec<NodeName> {
     let name = FAIL_COUNT.name(resource);
     let has_count = |state: &&Element| state.all("nvpair").iter().any(|pair| pair.get("name") == name);
     let states = cib.root.at("status/node_state").into_iter().filter(has_count);
@@ -56,23 +56,23 @@ pub(crate) fn with_added_count(cib: &Cib, resource: &str) -> Vec<NodeName> {
 }
 
 /// Gives a node a fail count of -1, under a name that no real failure has. Pacemaker removes it with the entry.
-pub(crate) fn add_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn add_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting_text(cluster, &FAIL_COUNT, Some("-1"), Some(node)), deadline)
 }
 
 /// Takes back what [`add_fail_count`] has added.
-pub(crate) fn remove_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn remove_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting_text(cluster, &FAIL_COUNT, None, Some(node)), deadline)
 }
 
 /// A change of the definition of each recurring monitor.
-pub(crate) struct Marks {
+pub struct Marks {
     /// Each `op` with the set of attributes that is added to it.
     ops: Vec<Element>,
 }
 
 impl Marks {
-    pub(crate) fn of(definition: &Definition, time: u64) -> Self {
+    pub fn of(definition: &Definition, time: u64) -> Self {
         let marked = |op: &String| {
             let id = format!("pgbaton-{}-{op}", definition.resource);
             let pair = [("id", &*format!("{id}-{MARK}")), ("name", MARK), ("value", &time.to_string())];
@@ -83,12 +83,12 @@ impl Marks {
     }
 
     /// Whether a command that was killed has left some.
-    pub(crate) fn are_left(definition: &Definition) -> bool {
+    pub fn are_left(definition: &Definition) -> bool {
         definition.monitors().any(|op| op.options.contains_key(MARK))
     }
 
     /// The CIB as it would be afterwards.
-    pub(crate) fn tried_on(&self, cib: &Cib) -> Cib {
+    pub fn tried_on(&self, cib: &Cib) -> Cib {
         cib.edited(&mut |element| {
             let Some(marked) = self.ops.iter().find(|op| element.tag == "op" && op.get("id") == element.get("id"))
             else {
@@ -100,7 +100,7 @@ impl Marks {
     }
 
     /// One write for each operation, since those of a template are elsewhere than the primitive's own.
-    pub(crate) fn write(&self, deadline: Deadline) -> Result<(), ClusterError> {
+    pub fn write(&self, deadline: Deadline) -> Result<(), ClusterError> {
         for op in &self.ops {
             let arguments = ["--modify", "--scope", "resources", "--xml-text", &op.to_string()];
             Program::new("cibadmin").args(arguments).run(bounded(deadline))?;
@@ -109,7 +109,7 @@ impl Marks {
     }
 
     /// Removes them, whatever their time.
-    pub(crate) fn remove(&self, deadline: Deadline) -> Result<(), ClusterError> {
+    pub fn remove(&self, deadline: Deadline) -> Result<(), ClusterError> {
         for set in self.ops.iter().flat_map(|op| &op.children) {
             delete(&format!("//op/instance_attributes[@id='{}']", set.get("id")), deadline)?;
         }

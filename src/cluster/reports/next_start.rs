@@ -7,7 +7,7 @@ use crate::policy::next_start::NextStart;
 use crate::types::joined;
 
 /// The text to append to the attribute.
-pub(crate) fn fields(next: &NextStart) -> String {
+pub fn fields(next: &NextStart) -> String {
     let nodes = (!next.shuts_out.is_empty()).then(|| joined(&next.shuts_out, " "));
     let port = next.port.map(|port| port.to_string());
     let stuck_with = next.stuck_with.as_ref().map(ToString::to_string);

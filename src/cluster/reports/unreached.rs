@@ -7,7 +7,7 @@ const CUT_OFF: &str = ",cut-off";
 const OTHER_ROUTE: &str = ",other-route";
 
 /// The text to append to the attribute.
-pub(crate) fn field(all: &[Unreached]) -> String {
+pub fn field(all: &[Unreached]) -> String {
     let entry = |it: &Unreached| {
         let cut_off = if it.is_cut_off { CUT_OFF } else { "" };
         let other_route = if it.has_other_route { OTHER_ROUTE } else { "" };

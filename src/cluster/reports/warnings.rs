@@ -26,7 +26,7 @@ struct Stored {
 }
 
 /// The report of each node that has one.
-pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Report>, ClusterError> {
+pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Report>, ClusterError> {
     let entries = attributes::texts(cluster, &WARNINGS, deadline)?.into_iter().filter_map(|entry| {
         let report = formats::decode_with(cluster, &WARNINGS, Some(&entry.node), &entry.value, parse)?.ok()?;
         Some((entry.node, report))
@@ -35,13 +35,13 @@ pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<Nod
 }
 
 /// Publishes this node's [`text`].
-pub(crate) fn publish(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn publish(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
     let value = if text.is_empty() { None } else { Some(text) };
     complete(attributes::begin_setting_text(cluster, &WARNINGS, value, None), deadline)
 }
 
 /// The attribute's value. What does not fit is left out: first locales but one, then the last warnings.
-pub(crate) fn text(report: &Report) -> String {
+pub fn text(report: &Report) -> String {
     if *report == Report::default() {
         return String::new();
     }
@@ -70,7 +70,7 @@ fn encoded(json: &str) -> String {
     text
 }
 
-pub(crate) fn parse(text: &str) -> Option<Report> {
+pub fn parse(text: &str) -> Option<Report> {
     let stored: Stored = serde_json::from_str(&percent_decoded(&text.replace('\'', "\"")).ok()?).ok()?;
     let warnings = stored.warnings.into_iter().filter_map(|warning| serde_json::from_value(warning).ok()).collect();
     Some(Report { at: stored.at, warnings, collations: stored.collations })

@@ -12,9 +12,9 @@ mod row;
 mod tests;
 mod values;
 
-pub(crate) use row::{Attribute, Codec, Decoded, Place, Row, newer_version};
+pub use row::{Attribute, Codec, Decoded, Place, Row, newer_version};
 pub use values::Promotions;
-pub(crate) use values::{Announced, Checkpoint, Handover, Hex, KindOfReason, Mark};
+pub use values::{Announced, Checkpoint, Handover, KindOfReason, Mark};
 
 use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
@@ -33,7 +33,7 @@ use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::policy::upgrade::rollback::WayBack;
-use crate::types::{Ballot, Decision, History, Hold, Intent, Lsn, NodeOrder, Record, Score, Timeline};
+use crate::types::{Ballot, Decision, History, Hold, Intent, Lsn, Order, Record, Score, Timeline};
 
 attributes! {
     /// The last primary, and the history of its timeline.
@@ -331,15 +331,6 @@ attributes! {
         effect: "The upgrade is refused.",
     }
 
-    /// The same from the command of 0.2.0. With the usual name it would replace the ballots of a resource
-    /// `<resource>-upgrade`, which earlier releases accept.
-    UPGRADE_PLAN_IN_HEX: Hex<Plan> {
-        name: Around("pgbaton_upgrade-", ""),
-        place: Private,
-        if_newer: Ignored,
-        effect: "The upgrade is refused.",
-    }
-
     /// What has come of that on a node.
     UPGRADE_ANSWER: InModule {
         name: Around("pgbaton_upgrade_answer-", ""),
@@ -356,7 +347,7 @@ attributes! {
     }
 
     /// An order for an instance that cannot start.
-    REQUEST: NodeOrder {
+    REQUEST: Order {
         name: Suffix("request"),
         place: Private,
         if_newer: Ignored,

@@ -10,18 +10,18 @@ const CURRENT: u32 = 1;
 
 /// The description of one attribute.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Row {
-    pub(crate) name: Name,
-    pub(crate) place: Place,
-    pub(crate) if_newer: IfNewer,
+pub struct Row {
+    pub name: Name,
+    pub place: Place,
+    pub if_newer: IfNewer,
     /// What follows from a newer text, in the manual's words. Empty if the manual's general rule covers it.
     #[cfg(test)]
-    pub(crate) effect: &'static str,
+    pub effect: &'static str,
 }
 
 /// How an attribute's name is made from that of the resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Name {
+pub enum Name {
     /// `pgbaton-<resource>-<suffix>`
     Suffix(&'static str),
     /// `pgbaton-<resource>-<suffix>-<seconds since 1970>`
@@ -34,7 +34,7 @@ pub(crate) enum Name {
 
 /// Where Pacemaker keeps an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub enum Place {
     /// A cluster property in the set `pgbaton-<resource>`.
     Property,
     /// A cluster property in a set of its own name, which can be created and deleted as a whole.
@@ -57,29 +57,29 @@ pub(crate) enum Place {
 
 impl Place {
     /// The id of the set of meta attributes for a pause.
-    pub(crate) fn pause_set(resource: &str) -> String {
+    pub fn pause_set(resource: &str) -> String {
         format!("pgbaton-{resource}-pause")
     }
 
     /// The id of the set of meta attributes for a restore.
-    pub(crate) fn restore_set(resource: &str) -> String {
+    pub fn restore_set(resource: &str) -> String {
         format!("pgbaton-{resource}-restore")
     }
 
     /// The id of the set of meta attributes for a major upgrade.
-    pub(crate) fn upgrade_set(resource: &str) -> String {
+    pub fn upgrade_set(resource: &str) -> String {
         format!("pgbaton-{resource}-upgrade")
     }
 
     /// The id of the resource's set of cluster properties.
-    pub(crate) fn property_set(resource: &str) -> String {
+    pub fn property_set(resource: &str) -> String {
         format!("pgbaton-{resource}")
     }
 }
 
 /// How a text in a newer format is treated, and one that is malformed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IfNewer {
+pub enum IfNewer {
     /// The reader is told, since it would not be safe to go on without the value. A malformed text is ignored with a
     /// warning.
     Recognized,
@@ -92,7 +92,7 @@ pub(crate) enum IfNewer {
 }
 
 /// A value as the text of an attribute, in format 1.
-pub(crate) trait Codec: Sized {
+pub trait Codec: Sized {
     /// `None` for any other text. That includes one with the mark of a newer format, unless the row says otherwise.
     fn parse(text: &str) -> Option<Self>;
 
@@ -101,7 +101,7 @@ pub(crate) trait Codec: Sized {
 
 /// What a stored text amounts to.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Decoded<T> {
+pub enum Decoded<T> {
     Value(T),
     Newer(Newer),
     /// It counts as missing, and deserves a warning.
@@ -111,7 +111,7 @@ pub(crate) enum Decoded<T> {
 
 /// A row, with the type whose [`Codec`] reads and writes its text.
 #[derive(Debug)]
-pub(crate) struct Attribute<T> {
+pub struct Attribute<T> {
     pub(super) row: Row,
     pub(super) value: PhantomData<T>,
 }
@@ -126,7 +126,7 @@ impl<T> Deref for Attribute<T> {
 
 impl Row {
     /// The attribute's name for this resource. Of a name with a time, it is the part before the time.
-    pub(crate) fn name(&self, resource: &str) -> String {
+    pub fn name(&self, resource: &str) -> String {
         match self.name {
             Name::Suffix(suffix) => format!("pgbaton-{resource}-{suffix}"),
             Name::SuffixAndTime(suffix) => format!("pgbaton-{resource}-{suffix}-"),
@@ -136,13 +136,13 @@ impl Row {
     }
 
     /// The resource for which the attribute has this name, if names of its kind end in a suffix.
-    pub(crate) fn resource_in<'a>(&self, name: &'a str) -> Option<&'a str> {
+    pub fn resource_in<'a>(&self, name: &'a str) -> Option<&'a str> {
         let Name::Suffix(suffix) = self.name else { return None };
         name.strip_prefix("pgbaton-")?.strip_suffix(suffix)?.strip_suffix('-')
     }
 
     /// Reads a text with this parser of format 1, and treats any other as the row says.
-    pub(crate) fn decode_with<T>(&self, text: &str, parse: impl FnOnce(&str) -> Option<T>) -> Decoded<T> {
+    pub fn decode_with<T>(&self, text: &str, parse: impl FnOnce(&str) -> Option<T>) -> Decoded<T> {
         // Elsewhere the mark is left to the codec: a text may begin with the name of a node, and that may be `v2`.
         if self.if_newer == IfNewer::Recognized {
             if let Some(newer) = newer_version(text) {
@@ -163,18 +163,18 @@ impl Row {
 
 impl<T: Codec> Attribute<T> {
     /// Reads a text as the row says.
-    pub(crate) fn decode(&self, text: &str) -> Decoded<T> {
+    pub fn decode(&self, text: &str) -> Decoded<T> {
         self.decode_with(text, T::parse)
     }
 
     /// The text to store.
-    pub(crate) fn encode(&self, value: &T) -> String {
+    pub fn encode(&self, value: &T) -> String {
         value.print()
     }
 }
 
 /// The format that a text is marked with, if it is later than this agent's.
-pub(crate) fn newer_version(text: &str) -> Option<Newer> {
+pub fn newer_version(text: &str) -> Option<Newer> {
     let mark = text.split_whitespace().next()?;
     mark.strip_prefix('v')?.parse().ok().filter(|version| *version > CURRENT).map(Newer)
 }
@@ -192,7 +192,7 @@ macro_rules! attributes {
     )*) => {
         $(
             $(#[$doc])*
-            pub(crate) const $constant: Attribute<$value> = Attribute {
+            pub const $constant: Attribute<$value> = Attribute {
                 row: Row {
                     name: $name,
                     place: Place::$place,

@@ -143,8 +143,6 @@ impl Released {
         let plan =
             format!(r#"{{"id":7,"old":{layout},"new":{layout},"primary":"srv1","linker":null,"given":[["a","b"]]}}"#);
         self.texts(&UPGRADE_PLAN, "pgbaton-upgrade-plan", Place::UpgradeSet, &[&plan]);
-        let plan: String = plan.bytes().map(|byte| format!("{byte:02x}")).collect();
-        self.texts(&UPGRADE_PLAN_IN_HEX, "pgbaton_upgrade-pgsql", Private, &[&plan]);
         self.name(&UPGRADE_ANSWER, "pgbaton_upgrade_answer-pgsql", Private);
         let stages = ["asks", "holds", "idle", "overtaken"];
         let turns = stages.map(|stage| format!("{stage};3;1795489931;4711;alice@srv1;node drain srv2"));

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::row::Codec;
 use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::WalSet;
-use crate::policy::reason_kind::ReasonKind;
-use crate::types::{Ballot, History, Hold, Lsn, NodeOrder, Promotion, Record, Score, Timeline, from_hex};
+use crate::types::ReasonKind;
+use crate::types::{Ballot, History, Hold, Lsn, Order, Promotion, Record, Score, Timeline};
 
 macro_rules! as_displayed {
     ($($value:ty),*) => {$(
@@ -25,9 +25,9 @@ macro_rules! as_displayed {
 
 as_displayed!(Ballot, Extent, History, Hold, Lsn, Record, Score, String, Timeline, WalSet, u32);
 
-impl Codec for NodeOrder {
+impl Codec for Order {
     fn parse(text: &str) -> Option<Self> {
-        NodeOrder::parse(text)
+        Order::parse(text)
     }
 
     fn print(&self) -> String {
@@ -37,11 +37,11 @@ impl Codec for NodeOrder {
 
 /// In place of a codec, for a text whose module takes it apart itself.
 #[derive(Debug)]
-pub(crate) enum InModule {}
+pub enum InModule {}
 
 /// The timeline that a promotion is about to create: `<revision> <timeline>`. Further words are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Announced(pub(crate) Timeline);
+pub struct Announced(pub Timeline);
 
 impl Codec for Announced {
     fn parse(text: &str) -> Option<Self> {
@@ -57,7 +57,7 @@ impl Codec for Announced {
 
 /// Whether a refusal has counted a node's vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mark {
+pub enum Mark {
     New,
     Counted,
 }
@@ -77,7 +77,7 @@ impl Codec for Mark {
 
 /// How far a checkpoint is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Checkpoint {
+pub enum Checkpoint {
     Asked,
     Begun,
 }
@@ -97,9 +97,9 @@ impl Codec for Checkpoint {
 
 /// When the demotion of a timeline's primary was due: `<timeline> <ms since 1970>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Handover {
-    pub(crate) timeline: Timeline,
-    pub(crate) at: Duration,
+pub struct Handover {
+    pub timeline: Timeline,
+    pub at: Duration,
 }
 
 impl Codec for Handover {
@@ -125,32 +125,17 @@ pub struct Promotions {
 
 impl Promotions {
     /// The promotion of the primary on record. An older agent, or one that took over a running primary, has entered none.
-    #[must_use]
     pub fn of(&self, record: &Record) -> Option<&Promotion> {
         let last = record.history.last();
         self.entries.first().filter(|entry| (entry.timeline, entry.fork) == (last.timeline, last.begin))
     }
 }
 
-/// Another value's text in hexadecimal digits.
-#[derive(Debug)]
-pub(crate) struct Hex<T>(pub(crate) T);
-
-impl<T: Codec> Codec for Hex<T> {
-    fn parse(text: &str) -> Option<Self> {
-        T::parse(&String::from_utf8(from_hex(text)?).ok()?).map(Hex)
-    }
-
-    fn print(&self) -> String {
-        self.0.print().bytes().map(|byte| format!("{byte:02x}")).collect()
-    }
-}
-
 /// The kind of the reason that has this checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct KindOfReason {
-    pub(crate) kind: ReasonKind,
-    pub(crate) checksum: u32,
+pub struct KindOfReason {
+    pub kind: ReasonKind,
+    pub checksum: u32,
 }
 
 impl Codec for KindOfReason {

@@ -15,7 +15,7 @@ use crate::policy::archive::readings::{ArchiveCause, Backlog};
 use crate::sys::Deadline;
 
 /// The files that wait. `cause` is why the server's archiver would leave some, and `None` if it does not run.
-pub(crate) fn read(
+pub fn read(
     instance: &Instance,
     cause: Option<ArchiveCause>,
     segment: u64,

@@ -1,5 +1,5 @@
 //! Runs `archive_command` for the files that are set aside, where no primary's archiver takes them over: at a standby
-//! site, beside a primary of 0.3.0 or earlier, and at the end of a restore.
+//! site, and at the end of a restore.
 
 use std::io;
 use std::path::Path;
@@ -71,7 +71,7 @@ fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Res
     let owner = instance.owner().map_err(|e| e.to_string())?;
     let command = archive_command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
     // pgBackRest prints its errors on standard output.
-    let shell = as_server_would(instance, &owner, &format!("(\n{command}\n) >&2"), &LONGEST.as_secs().to_string());
+    let shell = as_server_would(instance, &owner, &format!("(\n{command}\n) >&2"), LONGEST);
     match left_behind::marked(instance, shell).run_leaving_children(Deadline::after(2 * LONGEST)) {
         Ok(_) => unarchived::release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
         Err(ProgramError::Failed { status, message, .. }) => {

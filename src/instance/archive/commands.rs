@@ -1,11 +1,12 @@
 //! Reading the WAL archive through the server's `restore_command`.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
 use crate::instance::Instance;
+use crate::instance::files::as_owner;
 use crate::instance::files::io::remove_file;
 use crate::instance::files::{control, settings};
 use crate::instance::process::{environment, left_behind, shell};
@@ -26,19 +27,21 @@ const READ_SETTING: Duration = Duration::from_secs(60);
 /// How long `restore_command` may take to deliver a file for a comparison.
 const DELIVERY: Duration = Duration::from_secs(60);
 
+/// How long it may take to rename or remove a file.
+const ONE_FILE: Duration = Duration::from_secs(2);
+
 /// `XLOG_BLCKSZ`. With a smaller one, copies are compared up to the end of such a block.
 const PAGE: usize = 8192;
 
-/// Runs a configured command in the data directory, as the server would, for at most `longest` seconds. `timeout` also
-/// terminates its children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.
-pub(super) fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: &str) -> Program {
-    let shell =
-        environment::as_server(instance, Program::new("timeout").owned_by(owner)).args(["--kill-after=10", longest]);
-    shell.args(["/bin/sh", "-c", "cd \"$0\" && eval \"$1\""]).arg(instance.data_directory()).arg(command)
+/// Runs a configured command in the data directory, as the server would. After `longest`, the shell terminates it and its
+/// children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.
+pub(super) fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: Duration) -> Program {
+    const SCRIPT: &str = r#"trap 'trap "" TERM; kill -TERM 0; wait; exit 124' ALRM; (cd "$0" && eval "$1") & wait $!"#;
+    let shell = environment::as_server(instance, Program::new("/bin/sh").owned_by(owner)).with_alarm(longest);
+    shell.args(["-c", SCRIPT]).arg(instance.data_directory()).arg(command)
 }
 
 /// Whether the archive has the segment in which an instance's WAL ends. False if the archive does not answer in time.
-#[must_use]
 pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadline) -> bool {
     let (Ok(owner), Ok(control)) = (instance.owner(), control::read(instance, deadline)) else { return false };
     let name = segment_name(own.timeline, own.end, control.segment_size);
@@ -47,13 +50,13 @@ pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadlin
 
 /// Whether `restore_command` delivers this file in time.
 pub(in crate::instance) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, (name, RESTORED), &format!("rm {RESTORED}"), longest)
+    restore(instance, owner, name, RESTORED, longest) && remove(instance, RESTORED)
 }
 
-/// The same beside a server that may be restoring a file itself.
+/// Like [`is_in_archive`], beside a server that may be restoring a file itself.
 pub(in crate::instance) fn probe(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
     const PROBE: &str = "pg_wal/pgbaton-probe";
-    restore(instance, owner, (name, PROBE), &format!("rm {PROBE}"), longest)
+    restore(instance, owner, name, PROBE, longest) && remove(instance, PROBE)
 }
 
 /// Compares the file at `own` with what `restore_command` delivers under its name. A segment has a `begin`.
@@ -67,7 +70,7 @@ pub(super) fn compare(instance: &Instance, name: &str, own: &Path, begin: Option
     let (owner, copy) = (instance.owner().map_err(io::Error::other)?, instance.data_directory().join(COPY));
     remove_file(&copy)?;
     let command = restore_command_for(command, COPY, name);
-    let shell = as_server_would(instance, &owner, &command, &DELIVERY.as_secs().to_string());
+    let shell = as_server_would(instance, &owner, &command, DELIVERY);
     // It must not keep the data directory's volume busy after a stop.
     let delivered = left_behind::marked(instance, shell).run_leaving_children(Deadline::after(2 * DELIVERY));
     let comparison = match (delivered, File::open(&copy)) {
@@ -122,23 +125,25 @@ fn has_same_wal(mut ours: impl Read, mut theirs: impl Read, begin: Option<Lsn>) 
 }
 
 /// A history file that no archive has.
-pub(crate) const NO_SUCH_FILE: &str = "00000000.history";
+pub const NO_SUCH_FILE: &str = "00000000.history";
 
 /// The shell's exit status for `restore_command`, asked for this file. `None` if there is no such command, or it takes
 /// longer than so many seconds.
-pub(crate) fn try_restore_command(instance: &Instance, name: &str, seconds: u64, deadline: Deadline) -> Option<u8> {
+pub fn try_restore_command(instance: &Instance, name: &str, seconds: u64, deadline: Deadline) -> Option<u8> {
     const COPY: &str = "pg_wal/pgbaton-try";
     // The name may come from another node's server.
     name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.').then_some(())?;
     let command = settings::read_one(instance, "restore_command", deadline).filter(|command| !command.is_empty())?;
     let command = restore_command_for(&command, COPY, name);
-    let command = format!("trap 'rm -f {COPY}' EXIT TERM; (\n{command}\n) >/dev/null 2>&1; echo $?");
-    let shell = as_server_would(instance, &instance.owner().ok()?, &command, &seconds.to_string());
-    shell.run_leaving_children(deadline).ok()?.trim().parse().ok()
+    let command = format!("(\n{command}\n) >/dev/null 2>&1; echo $?");
+    let shell = as_server_would(instance, &instance.owner().ok()?, &command, Duration::from_secs(seconds));
+    let status = shell.run_leaving_children(deadline);
+    remove(instance, COPY);
+    status.ok()?.trim().parse().ok()
 }
 
 /// Why this node's shell could not run `archive_command`, as far as that shows without running it.
-pub(crate) fn mistake_in_archive_command(instance: &Instance, deadline: Deadline) -> Option<String> {
+pub fn mistake_in_archive_command(instance: &Instance, deadline: Deadline) -> Option<String> {
     let settings = settings::read(instance, &["archive_mode", "archive_command"], deadline).ok()?;
     let command =
         settings.get("archive_command").filter(|_| settings.get("archive_mode").is_some_and(|it| it != "off"))?;
@@ -147,32 +152,30 @@ pub(crate) fn mistake_in_archive_command(instance: &Instance, deadline: Deadline
 
 /// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.
 pub(in crate::instance) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, (name, RESTORED), &format!("mv {RESTORED} pg_wal/{name}"), longest)
+    let data = instance.data_directory();
+    let (restored, segment) = (data.join(RESTORED), data.join("pg_wal").join(name));
+    restore(instance, owner, name, RESTORED, longest)
+        && as_owner::run(instance, || fs::rename(restored, segment), Deadline::after(ONE_FILE)).is_ok()
 }
 
-fn restore(
-    instance: &Instance,
-    owner: &Owner,
-    (name, path): (&str, &str),
-    afterwards: &str,
-    longest: Duration,
-) -> bool {
+/// Whether there was a file at this path in the data directory.
+fn remove(instance: &Instance, path: &str) -> bool {
+    let file = instance.data_directory().join(path);
+    as_owner::run(instance, || fs::remove_file(file), Deadline::after(ONE_FILE)).is_ok()
+}
+
+/// Whether `restore_command` succeeds when it is asked to copy that file to `path`.
+fn restore(instance: &Instance, owner: &Owner, name: &str, path: &str, longest: Duration) -> bool {
     let command = settings::read_one(instance, "restore_command", Deadline::after(READ_SETTING)).unwrap_or_default();
-    let command = restore_command_for(&command, path, name);
-    let command = format!("(\n{command}\n) && {afterwards}");
-    let seconds = longest.as_secs().to_string();
+    let command = format!("(\n{}\n)", restore_command_for(&command, path, name));
     // A process that reads a hung volume may ignore all signals.
     let limit = Deadline::after(longest + Duration::from_secs(1));
-    let restored = as_server_would(instance, owner, &command, &seconds).run_leaving_children(limit);
+    let restored = as_server_would(instance, owner, &command, longest).run_leaving_children(limit);
     if let Err(error @ ProgramError::Timeout(_)) = &restored {
         log::warn!("restore_command did not deliver {name}: {error}");
     }
     restored.is_ok()
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::archive::{leave_partial_to_archive, ready_partials};
 
 #[cfg(test)]
 mod tests {

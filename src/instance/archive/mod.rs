@@ -10,13 +10,13 @@
 //! | [`by_command`] | Runs `archive_command`, where no primary takes the files over |
 //! | [`backlog`] | How long files have waited, for the warnings |
 
-pub(crate) mod backlog;
+pub mod backlog;
 pub(in crate::instance) mod by_command;
 pub mod commands;
 mod fetch;
-pub(crate) mod status;
+pub mod status;
 pub mod unarchived;
-pub(crate) mod worker;
+pub mod worker;
 
-pub(crate) use commands::{NO_SUCH_FILE, has_more_in_archive, mistake_in_archive_command, try_restore_command};
+pub use commands::{NO_SUCH_FILE, has_more_in_archive, mistake_in_archive_command, try_restore_command};
 pub(in crate::instance) use commands::{is_in_archive, probe, restore_segment};

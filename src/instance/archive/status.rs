@@ -24,10 +24,10 @@ const EXTENT: &str = "pgbaton-archived";
 const UNSENT: &str = "pgbaton-unsent";
 
 /// Tells the copies that pgbaton takes for a standby from the administrator's base backups.
-pub(crate) const COPY_LABEL: &str = "pgbaton copy";
+pub const COPY_LABEL: &str = "pgbaton copy";
 
 /// Runs `work` on the instance's WAL as its system user, while no other process of the agent moves a file there.
-pub(crate) fn with_wal<T: Send + 'static>(
+pub fn with_wal<T: Send + 'static>(
     instance: &Instance,
     segment: u64,
     work: impl FnOnce(&Wal) -> io::Result<T> + Send + 'static,
@@ -39,7 +39,7 @@ pub(crate) fn with_wal<T: Send + 'static>(
 
 /// The WAL of one instance. Only its system user may call what reads or writes it.
 #[derive(Clone, Debug)]
-pub(crate) struct Wal {
+pub struct Wal {
     pub(super) pg_wal: PathBuf,
     pub(super) segment: u64,
 }
@@ -59,7 +59,7 @@ impl Wal {
     }
 
     /// Whether this file is in `pg_wal`, or set aside.
-    pub(crate) fn has(&self, file: WalFile) -> bool {
+    pub fn has(&self, file: WalFile) -> bool {
         let is_at = |path: PathBuf| match file {
             WalFile::History(_) => path.exists(),
             WalFile::Segment { begin, .. } => is_written(&path, begin.segment_at(self.segment), self.segment),
@@ -69,17 +69,17 @@ impl Wal {
     }
 
     /// The files in `pg_wal` that are `wanted`.
-    pub(crate) fn present(&self, wanted: impl Fn(WalFile) -> bool) -> io::Result<Vec<WalFile>> {
+    pub fn present(&self, wanted: impl Fn(WalFile) -> bool) -> io::Result<Vec<WalFile>> {
         let mut files = self.parse_all(file_names(&self.pg_wal)?);
         files.retain(|file| wanted(*file) && self.has(*file));
         Ok(files)
     }
 
-    pub(crate) fn aside(&self) -> io::Result<Vec<WalFile>> {
+    pub fn aside(&self) -> io::Result<Vec<WalFile>> {
         Ok(self.parse_all(unarchived::aside(&self.pg_wal)?))
     }
 
-    pub(crate) fn is_aside(&self, name: &str) -> bool {
+    pub fn is_aside(&self, name: &str) -> bool {
         self.pg_wal.join(ASIDE).join(name).exists()
     }
 
@@ -88,7 +88,7 @@ impl Wal {
     }
 
     /// The files of this history that are not archived yet. A status file may have outlived its segment.
-    pub(crate) fn waiting(&self, history: &History) -> io::Result<Vec<WalFile>> {
+    pub fn waiting(&self, history: &History) -> io::Result<Vec<WalFile>> {
         let mut names = unarchived::ready(&self.pg_wal)?;
         names.retain(|name| self.pg_wal.join(name).exists());
         let mut files = [self.parse_all(names), self.aside()?].concat();
@@ -97,24 +97,24 @@ impl Wal {
     }
 
     /// Marks the [superseded](WalFile::is_superseded) segments as archived, so that they are not set aside.
-    pub(crate) fn skip_superseded(&self, history: &History) -> io::Result<()> {
+    pub fn skip_superseded(&self, history: &History) -> io::Result<()> {
         let mut names = unarchived::ready(&self.pg_wal)?;
         names.retain(|name| parse(name, self.segment).is_some_and(|file| file.is_superseded(history, self.segment)));
         names.iter().try_for_each(|name| unarchived::replace_by_done(&self.pg_wal, name))
     }
 
     /// Whether the archiver has yet to send the file of this name.
-    pub(crate) fn is_ready(&self, name: &str) -> bool {
+    pub fn is_ready(&self, name: &str) -> bool {
         unarchived::status(&self.pg_wal, name, "ready").exists()
     }
 
     /// Whether the archiver has yet to send any file of a timeline before `own`.
-    pub(crate) fn has_earlier_ready(&self, own: Timeline) -> io::Result<bool> {
+    pub fn has_earlier_ready(&self, own: Timeline) -> io::Result<bool> {
         let names = file_names(&self.pg_wal.join(STATUS))?;
         Ok(names.iter().any(|name| name.ends_with(".ready") && is_earlier(name, own)))
     }
 
-    pub(crate) fn history_files(&self) -> io::Result<Vec<HistoryFile>> {
+    pub fn history_files(&self) -> io::Result<Vec<HistoryFile>> {
         let describe = |name: &String| {
             Some(HistoryFile {
                 timeline: Timeline(number_of(name)?),
@@ -127,7 +127,7 @@ impl Wal {
 
     /// Hands segments to the archiver. History files are set aside for the worker, which knows their order. So are the
     /// segments if the archiver may have sent one of the timeline `own` already, since only the worker reads them back.
-    pub(crate) fn take_over(&self, files: &[WalFile], own: Timeline) -> io::Result<()> {
+    pub fn take_over(&self, files: &[WalFile], own: Timeline) -> io::Result<()> {
         let statuses = file_names(&self.pg_wal.join(STATUS))?;
         let mut completed = statuses.iter().filter_map(|name| parse(name.rsplit_once('.')?.0, self.segment));
         let is_out_of_order = completed.any(|file| file.timeline() == own && file.begin().is_some());
@@ -165,7 +165,7 @@ impl Wal {
     }
 
     /// Sets aside the files that 0.4.0 has hidden from the archiver.
-    pub(crate) fn set_hidden_aside(&self) -> io::Result<()> {
+    pub fn set_hidden_aside(&self) -> io::Result<()> {
         let mut names = unarchived::ready(&self.pg_wal)?;
         names.retain(|name| !self.is_ready(name));
         unarchived::set_aside(&self.pg_wal, names).map(drop)
@@ -177,7 +177,7 @@ impl Wal {
     /// The other files of earlier timelines go aside with it, since the archiver would try each of them first. No restore
     /// reads a `.partial` or `.backup` file, so those are skipped: the new timeline's first segment has all the WAL of a
     /// partial one.
-    pub(crate) fn clear_way(&self, failed: &str, own: Timeline) -> io::Result<bool> {
+    pub fn clear_way(&self, failed: &str, own: Timeline) -> io::Result<bool> {
         if !is_earlier(failed, own) || !self.is_ready(failed) {
             return Ok(false);
         }
@@ -193,7 +193,7 @@ impl Wal {
     }
 
     /// Forgets files that were set aside, and their directory with the last one.
-    pub(crate) fn release(&self, files: &[WalFile]) -> io::Result<()> {
+    pub fn release(&self, files: &[WalFile]) -> io::Result<()> {
         files.iter().try_for_each(|file| unarchived::release(&self.pg_wal, &name(*file, self.segment)))?;
         let aside = self.pg_wal.join(ASIDE);
         if aside.exists() && self.aside()?.is_empty() {
@@ -205,7 +205,7 @@ impl Wal {
     }
 
     /// The end of the newest segment of this timeline that is marked as archived.
-    pub(crate) fn end_of_archived(&self, own: Timeline) -> io::Result<Option<Lsn>> {
+    pub fn end_of_archived(&self, own: Timeline) -> io::Result<Option<Lsn>> {
         let names = file_names(&self.pg_wal.join(STATUS))?;
         let done = names.iter().filter_map(|name| parse(name.strip_suffix(".done")?, self.segment));
         let newest = done.filter(|file| file.timeline() == own).filter_map(WalFile::begin).max();
@@ -213,28 +213,28 @@ impl Wal {
     }
 
     /// Where the administrator's newest base backup began, by the backup history files that the primary still has.
-    pub(crate) fn start_of_last_backup(&self) -> io::Result<Option<Lsn>> {
+    pub fn start_of_last_backup(&self) -> io::Result<Option<Lsn>> {
         let names = file_names(&self.pg_wal)?.into_iter().filter(|name| name.ends_with(".backup"));
         let texts = names.filter_map(|name| read_small(&self.pg_wal.join(name)).ok());
         Ok(texts.filter_map(|text| start_of_backup(&text)).max())
     }
 
-    pub(crate) fn extent(&self) -> io::Result<Option<Extent>> {
+    pub fn extent(&self) -> io::Result<Option<Extent>> {
         read_extent(&self.pg_wal)
     }
 
     /// `None` removes it.
-    pub(crate) fn store_extent(&self, extent: Option<&Extent>) -> io::Result<()> {
+    pub fn store_extent(&self, extent: Option<&Extent>) -> io::Result<()> {
         self.store(EXTENT, extent.map(Extent::to_string))
     }
 
     /// What the worker has left. A text that is not understood counts as nothing: the worker finds it out again.
-    pub(crate) fn unsent(&self) -> Unsent {
+    pub fn unsent(&self) -> Unsent {
         let text = read_up_to(&self.pg_wal.join(STATUS).join(UNSENT), 1 << 20).unwrap_or_default();
         serde_json::from_str(&text).unwrap_or_default()
     }
 
-    pub(crate) fn store_unsent(&self, unsent: &Unsent) -> io::Result<()> {
+    pub fn store_unsent(&self, unsent: &Unsent) -> io::Result<()> {
         let text = if *unsent == Unsent::default() { None } else { Some(serde_json::to_string(unsent)?) };
         self.store(UNSENT, text)
     }
@@ -256,7 +256,7 @@ pub(super) fn read_extent(pg_wal: &Path) -> io::Result<Option<Extent>> {
 }
 
 /// The file's name, where a segment has so many bytes.
-pub(crate) fn name(file: WalFile, segment: u64) -> String {
+pub fn name(file: WalFile, segment: u64) -> String {
     match file {
         WalFile::History(timeline) => timeline.history_file(),
         WalFile::Segment { timeline, begin } => {
@@ -266,7 +266,7 @@ pub(crate) fn name(file: WalFile, segment: u64) -> String {
 }
 
 /// The segment or history file of this name.
-pub(crate) fn parse(name: &str, segment: u64) -> Option<WalFile> {
+pub fn parse(name: &str, segment: u64) -> Option<WalFile> {
     if let Some(number) = number_of(name) {
         return Some(WalFile::History(Timeline(number)));
     }

@@ -20,27 +20,23 @@ use crate::instance::files::io::{create_directories, create_new, in_place_of, re
 use crate::instance::wal::segments::{file_names, is_written, parse_segment_name};
 use crate::sys::Deadline;
 
-pub(crate) const ASIDE: &str = "unarchived";
+pub const ASIDE: &str = "unarchived";
 pub(super) const STATUS: &str = "archive_status";
 
 /// The file in that directory that records why `archive_command` last failed.
-pub(crate) const FAILURE: &str = "failure.txt";
+pub const FAILURE: &str = "failure.txt";
 
 /// The status files of WAL that is not archived. The archiver sees only the first kind. Up to 0.4.0 the agent hid a file
 /// from it by the other two.
 const NOT_ARCHIVED: [&str; 3] = ["ready", "refused", "aside"];
 
 /// Whether any unarchived WAL is set aside.
-#[must_use]
 pub fn has_unarchived_aside(instance: &Instance) -> bool {
     fs::symlink_metadata(instance.data_directory().join("pg_wal").join(ASIDE)).is_ok()
 }
 
 /// Whether there is WAL that a primary's archiver would archive. For a former primary, `was_primary` is the segment
 /// size: its status files may have been lost in a power failure.
-///
-/// # Errors
-/// When `pg_wal` cannot be read.
 pub fn has_unarchived(instance: &Instance, was_primary: Option<u64>, deadline: Deadline) -> Result<bool, AsOwnerError> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let has_some = move || {
@@ -52,9 +48,6 @@ pub fn has_unarchived(instance: &Instance, was_primary: Option<u64>, deadline: D
 
 /// Sets unarchived WAL aside and returns the number of files. No server may be running: it could mistake a link for the
 /// segment it has just seen there, and write new WAL into it.
-///
-/// # Errors
-/// When a file cannot be set aside.
 pub fn set_unarchived_aside(
     instance: &Instance,
     was_primary: Option<u64>,
@@ -216,7 +209,7 @@ pub(super) fn drop_shared(pg_wal: &Path) -> io::Result<()> {
 }
 
 /// Puts everything back as it was before it was set aside.
-pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
+pub fn give_back(pg_wal: &Path) -> io::Result<()> {
     let aside = pg_wal.join(ASIDE);
     if !aside.exists() {
         return Ok(());
@@ -269,10 +262,6 @@ pub(super) fn release(pg_wal: &Path, name: &str) -> io::Result<()> {
     remove_file(&here)?;
     remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::archive::{archiving_is_due, give_unarchived_back};
 
 #[cfg(test)]
 mod tests {

@@ -29,7 +29,7 @@ use crate::sys::{Deadline, Pace};
 use crate::types::{History, Timeline};
 
 /// The variable that has the worker's [`Orders`].
-pub(crate) const ORDERS: &str = "PGBATON_ARCHIVE";
+pub const ORDERS: &str = "PGBATON_ARCHIVE";
 
 /// How long the archiver may take for a file, with what is in line before it.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -37,14 +37,14 @@ const PATIENCE: Duration = Duration::from_secs(600);
 const QUERY: Duration = Duration::from_secs(10);
 
 /// How many files that wait for an administrator are tried in vain. `status` names as many.
-pub(crate) const RETRIES: usize = 3;
+pub const RETRIES: usize = 3;
 
 /// How many fetched files may be refused before they are judged, or be kept, since each takes space on the primary's volume.
 const MOST_UNJUDGED: usize = 32;
 
 /// What the monitor knows.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Orders {
+pub struct Orders {
     /// The timeline that the server writes or follows.
     pub timeline: Timeline,
     /// The bytes of a segment.
@@ -54,7 +54,7 @@ pub(crate) struct Orders {
 
 /// The files that another node has for the archive.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Offer {
+pub struct Offer {
     pub node: String,
     pub host: String,
     /// The text of a [`WalSet`].
@@ -80,7 +80,7 @@ enum Answer {
 }
 
 /// Starts the worker. Of two workers the second ends at once.
-pub(crate) fn begin(instance: &Instance, resource: &str, orders: &Orders) -> Result<(), LaunchError> {
+pub fn begin(instance: &Instance, resource: &str, orders: &Orders) -> Result<(), LaunchError> {
     let orders = serde_json::to_string(orders).unwrap_or_default();
     let variables = [(ORDERS, orders.as_str()), ("OCF_RESKEY_pguser", instance.parameters.pguser.as_str())];
     launch::spawn_itself(instance, resource, &["rejoin", "0"], &variables)
@@ -89,7 +89,7 @@ pub(crate) fn begin(instance: &Instance, resource: &str, orders: &Orders) -> Res
 /// The archiver tries a file three times, a second apart, even if it has been set aside since (`pgarch_ArchiverCopyLoop`).
 /// A success would then leave no status file, and the file would later pass for one that the last primary has sent in part.
 /// So the remaining attempts are made at once, while the archive still refuses.
-pub(crate) fn use_up_attempts(
+pub fn use_up_attempts(
     instance: &Instance,
     session: &Session,
     failed: &str,
@@ -110,7 +110,7 @@ pub(crate) fn use_up_attempts(
 }
 
 /// The work of that process. The monitor starts another if files are left.
-pub(crate) fn work(instance: &Instance, orders: &str) {
+pub fn work(instance: &Instance, orders: &str) {
     match work_under_lock(instance, orders) {
         Ok(()) => {}
         Err(halt @ Halt::Unavailable) => log::debug!("the WAL that is set aside has to wait: {halt}"),

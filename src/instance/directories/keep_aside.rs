@@ -28,9 +28,6 @@ const CAME_ALONG: &str = "from-the-primary";
 const REMOVED: &str = "config-removed";
 
 /// Adds the node's own files, their list and the `README.txt` to a kept directory.
-///
-/// # Errors
-/// When there is not enough free space, with the sizes, or a file cannot be copied.
 pub(in crate::instance) fn add_own_files(data: &Path, kept: &Path, list: &str) -> Result<(), String> {
     let own = own_files::list(data)?;
     require_space_beside(data, own_files::size(data, &own))?;
@@ -51,9 +48,6 @@ pub(in crate::instance) fn remove_own_files(kept: &Path) -> io::Result<()> {
 
 /// Replaces the kept copies of the node's own files with the current ones. Copies of files that were deleted from the
 /// data directory are moved to `config-removed`.
-///
-/// # Errors
-/// When a file cannot be copied or moved.
 pub(in crate::instance) fn keep_own_files_again(data: &Path, kept: &Path) -> Result<(), String> {
     let (mut own, config) = (own_files::list(data)?, kept.join(CONFIG));
     own.retain(|name| is_there(&config.join(name)) || can_be_kept(data, name));
@@ -79,9 +73,6 @@ fn can_be_kept(data: &Path, name: &PathBuf) -> bool {
 }
 
 /// Restores the node's own files, and moves away files that an administrator has added, as far as they can be kept.
-///
-/// # Errors
-/// When a file cannot be put back.
 pub(in crate::instance) fn restore_own_files(kept: &Path, data: &Path) -> Result<(), String> {
     take_away(kept, data, |from, to| {
         let moved = let_stay(kept).and_then(|()| move_durably(data, from, to));
@@ -94,9 +85,6 @@ pub(in crate::instance) fn restore_own_files(kept: &Path, data: &Path) -> Result
 }
 
 /// Restores the node's own files right after a rewind, which has removed everything that the source lacks.
-///
-/// # Errors
-/// When a file cannot be put back, or removed.
 pub(in crate::instance) fn restore_after_rewind(kept: &Path, data: &Path) -> Result<(), String> {
     take_away_of_source(kept, data)?;
     put_back(kept, data)
@@ -104,9 +92,6 @@ pub(in crate::instance) fn restore_after_rewind(kept: &Path, data: &Path) -> Res
 
 /// Moves away or removes the extra files that a rewind copied, so that any new file later is an administrator's. The
 /// source still has them, and its logs may be of any size.
-///
-/// # Errors
-/// When a file cannot be removed.
 pub(in crate::instance) fn take_away_of_source(kept: &Path, data: &Path) -> Result<(), String> {
     take_away(kept, data, |from, to| match is_there(to) || rename_durably(from, to).is_err() {
         true => tree::with_writable_parent(from, || fs::remove_file(from)).and_then(|()| sync_parent(from)),
@@ -163,9 +148,6 @@ fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Removes what a rewind would fail on or write through; it is restored with the other files. That includes a file
 /// where the source has a directory, and the reverse: `is_directory` tells what the source has by a name.
-///
-/// # Errors
-/// When a file cannot be removed.
 pub(in crate::instance) fn clear_way(
     kept: &Path,
     data: &Path,

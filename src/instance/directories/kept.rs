@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::paths::{entries, is_there, links, resolve};
 use super::tree;
 use crate::instance::files::io::{beside, read_small, replace};
+use crate::instance::process::procfs::process_ids;
 use crate::policy::rejoin::aside;
 use crate::sys::now;
 use crate::types::{KeptVersion, LostCommits, Lsn, Moment, Timeline};
@@ -153,9 +154,6 @@ pub(in crate::instance) fn counts_commits(line: &str) -> bool {
 
 /// Removes the directories beyond `keep`. `spared` are those of the current rejoin; `used` are those that the agent
 /// found in use. Neither kind is removed, nor is the data directory itself.
-///
-/// # Errors
-/// When one cannot be removed.
 pub(in crate::instance) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[PathBuf]) -> io::Result<()> {
     // A removal can take long, so what is in use is looked up again for the second kind.
     for has_commits in [true, false] {
@@ -170,9 +168,6 @@ pub(in crate::instance) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path
 }
 
 /// Frees space by removing the directories whose data the primary also has. False if there are none.
-///
-/// # Errors
-/// When one cannot be removed.
 pub(in crate::instance) fn remove_spare(data: &Path, spared: &[&Path], used: &[PathBuf]) -> io::Result<bool> {
     let mut spare = removable(data, spared, used);
     spare.retain(|(kept, facts)| kept.is_spare && !facts.is_current);
@@ -208,8 +203,7 @@ pub(in crate::instance) fn worked_in(data: &Path) -> Vec<PathBuf> {
 /// The working directories of all processes: a server's is its data directory, and an administrator's may be a kept
 /// one.
 fn working_directories() -> Vec<PathBuf> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| fs::read_link(entry.path().join("cwd")).ok()).collect()
+    process_ids().filter_map(|pid| fs::read_link(format!("/proc/{pid}/cwd")).ok()).collect()
 }
 
 fn is_worked_in(directory: &Path, used: &[PathBuf]) -> bool {

@@ -15,6 +15,7 @@ use nix::fcntl::{FcntlArg, FdFlag, Flock, FlockArg, fcntl};
 use nix::libc;
 
 use crate::instance::files::io::beside;
+use crate::instance::process::procfs::process_ids;
 use crate::sys::{Deadline, Pace, selinux};
 
 fn lock_path(data: &Path) -> PathBuf {
@@ -84,9 +85,7 @@ pub(in crate::instance) fn worker(data: &Path) -> Option<i32> {
 
 /// The processes that hold the lock, workers or not.
 pub(in crate::instance) fn holders(data: &Path) -> Vec<i32> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|pid| is_held_by(data, *pid)).collect()
+    process_ids().filter(|pid| is_held_by(data, *pid)).collect()
 }
 
 /// Whether this process holds the lock.

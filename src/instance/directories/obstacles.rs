@@ -25,7 +25,7 @@ use crate::types::Rejoin;
 const NAMED: usize = 5;
 
 /// All obstacles, each in one line with its consequence and its cure. Nothing is changed.
-pub(crate) fn all(instance: &Instance, deadline: Deadline) -> Result<Vec<String>, AsOwnerError> {
+pub fn all(instance: &Instance, deadline: Deadline) -> Result<Vec<String>, AsOwnerError> {
     let Some(major) = data_directory::major_version(instance) else { return Ok(Vec::new()) };
     let (data, rewinds) = (resolve(instance.data_directory()), instance.parameters.rejoin() != Ok(Rejoin::None));
     let source = data.clone();

@@ -58,9 +58,6 @@ impl Outside {
 }
 
 /// The external directories that the data directory links to.
-///
-/// # Errors
-/// When a link dangles, or its target cannot be recorded in the marker.
 pub(in crate::instance) fn find(data: &Path) -> Result<Places, String> {
     let mut found = Vec::new();
     for path in links(data) {
@@ -103,8 +100,8 @@ impl Move<'_> {
         self.data.join("PG_VERSION").exists() && aside::is_in_place(self.old(), &self.facts())
     }
 
-    /// # Errors
-    /// When one of the directories cannot be renamed, with the reason. Nothing is touched.
+    ///
+    /// Fails when one of the directories cannot be renamed, with the reason. Nothing is touched.
     pub(in crate::instance) fn refuse_what_cannot_be_moved(&self) -> Result<(), String> {
         self.refuse_by(refusal)
     }
@@ -144,8 +141,7 @@ impl Move<'_> {
 
     /// Goes through the steps until everything has its new name.
     ///
-    /// # Errors
-    /// When a step fails. Earlier steps are undone then, unless the data directory itself was already renamed.
+    /// Fails when a step fails. Earlier steps are undone then, unless the data directory itself was already renamed.
     pub(in crate::instance) fn run(&self) -> Result<(), String> {
         loop {
             let step = next(self.old(), &self.facts());

@@ -80,9 +80,6 @@ const NEEDED: [&str; 4] = ["postgresql.conf", "postgresql.auto.conf", "pg_hba.co
 const LARGE: u64 = 1 << 20;
 
 /// The node's own files and directories, relative to the data directory, each directory before what is in it.
-///
-/// # Errors
-/// When a directory cannot be read, with its path.
 pub(in crate::instance) fn list(data: &Path) -> Result<Vec<PathBuf>, String> {
     let led_to: BTreeSet<_> = links(data).iter().filter_map(|link| fs::canonicalize(link).ok()).collect();
     let mut found = Vec::new();
@@ -148,9 +145,6 @@ pub(in crate::instance) fn size(data: &Path, list: &[PathBuf]) -> u64 {
 }
 
 /// Copies or hard-links these files from one directory to another, durably, replacing those that are there.
-///
-/// # Errors
-/// When one cannot be copied, with its path.
 pub(in crate::instance) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), String> {
     DirBuilder::new().recursive(true).mode(0o700).create(to).map_err(|e| format!("{}: {e}", to.display()))?;
     let mut touched = BTreeSet::new();
@@ -167,9 +161,6 @@ pub(in crate::instance) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Re
 }
 
 /// Copies or hard-links one entry; a directory is created without its contents. The target's parent is not synced.
-///
-/// # Errors
-/// When it cannot be written.
 pub(in crate::instance) fn bring_one(from: &Path, to: &Path) -> io::Result<()> {
     if let Some(base) = to.parent().filter(|_| to.ends_with(TEMPORARY)) {
         DirBuilder::new().recursive(true).mode(0o700).create(base)?;
@@ -232,9 +223,6 @@ pub(in crate::instance) fn is_unreadable(path: &Path) -> bool {
 }
 
 /// A copy with permissions, group and times, written beside its name, synced and renamed. Links are not followed.
-///
-/// # Errors
-/// When it cannot be written.
 pub(in crate::instance) fn copy_durably(from: &Path, to: &Path) -> io::Result<()> {
     if let Some(parent) = to.parent() {
         DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
@@ -317,9 +305,6 @@ pub(in crate::instance) fn clear_way_in_data(data: &Path) -> io::Result<()> {
 
 /// Removes the kept entries that `pg_rewind` would fail on or write through: links, sockets, FIFOs and hard-linked
 /// files. Read-only ones become writable instead, since the configuration is still read.
-///
-/// # Errors
-/// When one cannot be removed.
 pub(in crate::instance) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Result<()> {
     for name in list {
         let (here, there) = (data.join(name), kept.join(name));
@@ -340,9 +325,6 @@ pub(in crate::instance) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path)
 }
 
 /// The files that came from the primary and that the node did not have, except those that a server needs to start.
-///
-/// # Errors
-/// When a directory cannot be read.
 pub(in crate::instance) fn that_came_along(own: &[PathBuf], data: &Path) -> Result<Vec<PathBuf>, String> {
     let own: BTreeSet<&Path> = own.iter().map(PathBuf::as_path).collect();
     let is_needed = |name: &Path| name.to_str().is_some_and(|text| NEEDED.contains(&text));
@@ -352,9 +334,6 @@ pub(in crate::instance) fn that_came_along(own: &[PathBuf], data: &Path) -> Resu
 }
 
 /// Writes the names, one per line, for an administrator to read.
-///
-/// # Errors
-/// When the file cannot be written.
 pub(in crate::instance) fn write_names(path: &Path, list: &[PathBuf]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     let names = list.iter().map(|name| name.display().to_string().replace('\n', "?") + "\n");

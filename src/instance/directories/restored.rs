@@ -18,29 +18,29 @@ fn path(data: &Path) -> PathBuf {
     beside(data, ".restored")
 }
 
-pub(crate) fn is_noted(instance: &Instance) -> bool {
+pub fn is_noted(instance: &Instance) -> bool {
     is_there(&path(instance.data_directory()))
 }
 
-pub(crate) fn needed(instance: &Instance) -> Option<Position> {
+pub fn needed(instance: &Instance) -> Option<Position> {
     let text = read_small(&path(instance.data_directory())).ok()?;
     let ["1", timeline, end] = text.split_whitespace().collect::<Vec<_>>()[..] else { return None };
     Some(Position { timeline: timeline.parse().ok()?, end: end.parse().ok()? })
 }
 
 /// Whether the directory is a backup that no server has run on, and not a clone of the agent's.
-pub(crate) fn is_by_hand(instance: &Instance) -> bool {
+pub fn is_by_hand(instance: &Instance) -> bool {
     let data = instance.data_directory();
     let is_backup = read_small(&data.join("backup_label")).is_ok_and(|text| Label::of(&text) == Label::Backup);
     is_backup && !is_there(&marker_path(data))
 }
 
-pub(crate) fn note(instance: &Instance, needed: Option<Position>, deadline: Deadline) -> Result<(), AsOwnerError> {
+pub fn note(instance: &Instance, needed: Option<Position>, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
     as_owner::run(instance, move || write(&data, needed), deadline)
 }
 
-pub(crate) fn forget(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
+pub fn forget(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
     as_owner::run(instance, move || remove(&data), deadline)
 }

@@ -23,9 +23,6 @@ use crate::sys::is_mount_point;
 const LAST: &str = "PG_VERSION";
 
 /// A unique name for the staging directories.
-///
-/// # Errors
-/// When no random bytes can be read.
 pub(in crate::instance) fn new_name() -> io::Result<String> {
     let mut bytes = [0; 8];
     File::open("/dev/urandom")?.read_exact(&mut bytes)?;

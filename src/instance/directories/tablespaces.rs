@@ -18,9 +18,6 @@ pub(in crate::instance) fn version_prefix(data: &Path) -> String {
 
 /// Refuses a directory with a missing tablespace, which would look as if it had no files. PostgreSQL creates the
 /// instance's directory in a tablespace before the link, and removes it after its contents.
-///
-/// # Errors
-/// With the cure.
 pub(in crate::instance) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
     let own = version_prefix(data);
     let is_missing = |space: &PathBuf| !names(space).iter().any(|name| name.starts_with(&own));

@@ -32,7 +32,7 @@ pub enum AsOwnerError {
 /// Runs `work` in a thread with the rights of the instance's system user. A file system that hangs blocks that thread
 /// and its process, which nobody waits for ([`crate::sys::apart`]), but not the caller. The same work is not begun
 /// again until that thread has ended.
-pub(crate) fn run<T: Send + 'static>(
+pub fn run<T: Send + 'static>(
     instance: &Instance,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
     deadline: Deadline,

@@ -90,9 +90,6 @@ pub(in crate::instance) const NOTHING_KEPT: &str = "unset";
 
 /// Sets `synchronous_standby_names` for a server that cannot be told by SQL. Nothing can show that such a server has
 /// read a change, so it has to be restarted. Returns whether the running server was started with this value already.
-///
-/// # Errors
-/// When the file cannot be read or written.
 pub fn write_standby_names(
     instance: &Instance,
     names: &StandbyNames,
@@ -113,7 +110,7 @@ pub(in crate::instance) fn managed_standby_names(instance: &Instance, deadline: 
 }
 
 /// Who has set `synchronous_standby_names`, as far as the agent's mark in this file tells.
-pub(crate) fn standby_names_set_by(instance: &Instance, deadline: Deadline) -> Result<SetBy, AsOwnerError> {
+pub fn standby_names_set_by(instance: &Instance, deadline: Deadline) -> Result<SetBy, AsOwnerError> {
     let data = instance.data_directory().to_owned();
     let text = as_owner::run(instance, move || read(&data), deadline)?;
     Ok(set_by_mark(last_value(&text, OWN_NAMES).map_or("", unwrapped)))
@@ -131,12 +128,12 @@ pub(in crate::instance) fn set_by_mark(mark: &str) -> SetBy {
 }
 
 /// Whether the file has a value of the agent's that is not empty.
-pub(crate) fn makes_commits_wait(instance: &Instance, deadline: Deadline) -> bool {
+pub fn makes_commits_wait(instance: &Instance, deadline: Deadline) -> bool {
     managed_standby_names(instance, deadline).is_some_and(|value| !unwrapped(&value).is_empty())
 }
 
 /// Gives `synchronous_standby_names` back to the administrator, for a server that cannot be told by SQL.
-pub(crate) fn restore_standby_names(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
+pub fn restore_standby_names(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
     as_owner::run(instance, move || change(&data, without_names), deadline)
 }

@@ -48,9 +48,6 @@ pub enum ControlError {
 
 impl ControlData {
     /// Reads what `pg_controldata` prints with `LC_ALL=C`.
-    ///
-    /// # Errors
-    /// When a line is missing or its value is invalid.
     pub fn parse(text: &str) -> Result<Self, ControlError> {
         let value = |name: &'static str| {
             let lines = text.lines().filter_map(|line| line.split_once(':'));
@@ -79,9 +76,6 @@ impl ControlData {
     }
 
     /// Whether `pg_rewind` can work on the instance: it must be able to find every changed page.
-    ///
-    /// # Errors
-    /// The reason why not, with the cure.
     pub fn rewindable(&self) -> Result<(), String> {
         match self.checksums || self.wal_log_hints {
             true => Ok(()),
@@ -94,7 +88,6 @@ impl ControlData {
     /// Whether the instance was stopped cleanly, as a primary or as a standby. A primary that was stopped during crash
     /// recovery is also "shut down in recovery", but has no minimum recovery point (`UpdateMinRecoveryPoint` in
     /// xlog.c): its files may hold changes up to the end of its WAL.
-    #[must_use]
     pub fn was_stopped_cleanly(&self) -> bool {
         self.state == ControlState::ShutDown
             || (self.state == ControlState::ShutDownInRecovery && self.min_recovery.is_some())
@@ -102,26 +95,23 @@ impl ControlData {
 
     /// A position that every recovery of this instance has to pass. A primary has no minimum recovery point, and cannot
     /// go back before its checkpoint either.
-    pub(crate) fn reached(&self) -> Position {
+    pub fn reached(&self) -> Position {
         self.min_recovery.unwrap_or(Position { timeline: self.timeline, end: Lsn(self.checkpoint.0.saturating_add(1)) })
     }
 
     /// Whether the last checkpoint is on an older timeline than the replayed WAL. Before version 16, `pg_rewind` goes
     /// by the checkpoint and does not count the newer timeline as the instance's.
-    #[must_use]
     pub fn lags_behind_timeline(&self) -> bool {
         self.min_recovery.is_some_and(|replayed| replayed.timeline > self.timeline)
     }
 
     /// Whether the server is past crash recovery and in archive recovery. `pg_ctl` promotes it only then (`do_promote`
     /// in pg_ctl.c).
-    #[must_use]
     pub fn is_in_archive_recovery(&self) -> bool {
         self.state == ControlState::InArchiveRecovery
     }
 
     /// The role that the instance has, or had when it stopped.
-    #[must_use]
     pub fn role(&self) -> Role {
         match self.state {
             ControlState::InArchiveRecovery | ControlState::ShutDownInRecovery => Role::Standby,
@@ -136,7 +126,6 @@ impl ControlData {
 
     /// Where a primary's WAL ended when it was stopped cleanly: its shutdown checkpoint. `None` for a
     /// standby, and for an instance that was not stopped cleanly.
-    #[must_use]
     pub fn shutdown_checkpoint(&self) -> Option<Position> {
         let position = Position { timeline: self.timeline, end: self.checkpoint };
         (self.state == ControlState::ShutDown).then_some(position)
@@ -153,15 +142,12 @@ fn sizes(text: &str) -> Settings {
 }
 
 /// Reads the control file of the instance, which may be running.
-///
-/// # Errors
-/// When `pg_controldata` cannot be run or its output is not understood.
 pub fn read(instance: &Instance, deadline: Deadline) -> Result<ControlData, ControlError> {
     ControlData::parse(&text(instance, deadline)?)
 }
 
 /// All that `pg_controldata` prints.
-pub(crate) fn text(instance: &Instance, deadline: Deadline) -> Result<String, ControlError> {
+pub fn text(instance: &Instance, deadline: Deadline) -> Result<String, ControlError> {
     let owner = instance.owner()?;
     let program = Program::new(instance.program("pg_controldata")).owned_by(&owner);
     Ok(program.arg("-D").arg(instance.data_directory()).run(deadline)?)
@@ -169,7 +155,6 @@ pub(crate) fn text(instance: &Instance, deadline: Deadline) -> Result<String, Co
 
 /// The role of an instance that cannot be asked. The control file changes with the promotion itself; `standby.signal`,
 /// which a promotion removes, is the fallback.
-#[must_use]
 pub fn role_by_files(instance: &Instance, deadline: Deadline) -> Role {
     match read(instance, deadline) {
         Ok(control) => control.role(),

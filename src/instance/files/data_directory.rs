@@ -12,14 +12,13 @@ use crate::sys::Deadline;
 const CHECK: &str = "check that file and its volume";
 
 /// The major version of the data directory, as written in `PG_VERSION`; empty if that cannot be read.
-#[must_use]
 pub fn version(instance: &Instance) -> String {
     let text = read_small(&instance.data_directory().join("PG_VERSION"));
     text.unwrap_or_default().trim().to_owned()
 }
 
 /// The same, or why it is not known.
-pub(crate) fn read_version(instance: &Instance) -> Result<String, String> {
+pub fn read_version(instance: &Instance) -> Result<String, String> {
     let path = instance.data_directory().join("PG_VERSION");
     let text = read_small(&path).map_err(|error| format!("{}; {CHECK}", unreadable(&path, &error)))?;
     if !text.trim().starts_with(|c: char| c.is_ascii_digit()) {
@@ -29,13 +28,11 @@ pub(crate) fn read_version(instance: &Instance) -> Result<String, String> {
 }
 
 /// The major version as a number, if `PG_VERSION` holds one.
-#[must_use]
 pub fn major_version(instance: &Instance) -> Option<u32> {
     version(instance).split('.').next()?.parse().ok()
 }
 
 /// Whether the data directory is ready to be filled: it is empty, or only its parent exists.
-#[must_use]
 pub fn is_empty(instance: &Instance) -> bool {
     let data = instance.data_directory();
     match std::fs::read_dir(data) {
@@ -45,7 +42,6 @@ pub fn is_empty(instance: &Instance) -> bool {
 }
 
 /// What is missing on this node, if anything: the data directory, or a program.
-#[must_use]
 pub fn missing(instance: &Instance) -> Option<String> {
     let data = instance.data_directory();
     let path = data.join("PG_VERSION");
@@ -78,13 +74,12 @@ pub fn missing(instance: &Instance) -> Option<String> {
 }
 
 /// Names `pg_wal` if it is gone, or if it is a link that leads nowhere.
-pub(crate) fn missing_wal(instance: &Instance) -> Option<PathBuf> {
+pub fn missing_wal(instance: &Instance) -> Option<PathBuf> {
     let path = instance.data_directory().join("pg_wal");
     std::fs::metadata(&path).is_err_and(|error| is_absence(&error)).then_some(path)
 }
 
 /// Names a missing server program. A node without the programs is in the cluster for other resources, or for quorum.
-#[must_use]
 pub fn missing_program(instance: &Instance) -> Option<String> {
     let programs = ["postgres", "pg_ctl", "pg_controldata"];
     let missing = programs.iter().map(|name| instance.program(name)).find(|path| !path.is_file())?;
@@ -93,7 +88,7 @@ pub fn missing_program(instance: &Instance) -> Option<String> {
 
 /// Refuses a configuration with which the server would run in another directory: the agent would neither make it a
 /// standby nor find it. With a configuration that cannot be read, no server starts anywhere.
-pub(crate) fn refuse_another(instance: &Instance, deadline: Deadline) -> Result<(), String> {
+pub fn refuse_another(instance: &Instance, deadline: Deadline) -> Result<(), String> {
     let Some(configured) = settings::read_one(instance, "data_directory", deadline) else { return Ok(()) };
     let (theirs, ours) = (Path::new(&configured), instance.data_directory());
     let identity = |path: &Path| std::fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));

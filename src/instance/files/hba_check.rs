@@ -12,7 +12,7 @@ use crate::sys::{Deadline, write_new};
 use crate::types::SharedHba;
 
 /// The error is PostgreSQL's complaint. The rules are put beside `file`, since they may name files relative to it.
-pub(crate) fn check(instance: &Instance, file: &Path, rules: &SharedHba, deadline: Deadline) -> Result<(), String> {
+pub fn check(instance: &Instance, file: &Path, rules: &SharedHba, deadline: Deadline) -> Result<(), String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     let candidate = beside(file, &format!(".pgbaton-{}", std::process::id()));
     let (path, text) = (candidate.clone(), rules.text());

@@ -100,7 +100,7 @@ pub(in crate::instance) fn mode_for(path: &Path) -> u32 {
 }
 
 /// Creates an empty file with [`mode_for`] it. It fails if the name exists, even as a dangling link.
-pub(crate) fn create_new(path: &Path) -> io::Result<File> {
+pub fn create_new(path: &Path) -> io::Result<File> {
     let file = write_new(path, 0o600, b"")?;
     file.set_permissions(Permissions::from_mode(mode_for(path))).map(|()| file)
 }

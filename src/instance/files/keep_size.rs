@@ -15,11 +15,11 @@ use crate::sys::Deadline;
 use crate::types::Failure;
 
 /// PostgreSQL's setting.
-pub(crate) const NAME: &str = "wal_keep_size";
+pub const NAME: &str = "wal_keep_size";
 
 /// What `postgresql.auto.conf` has of the setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Lines {
+pub struct Lines {
     /// The agent's size in bytes; 0 without one.
     pub size: u64,
     /// An administrator has set it there.
@@ -27,7 +27,7 @@ pub(crate) struct Lines {
 }
 
 /// The server's limits; `None` if no file can set `wal_keep_size`: it is on the command line, or the version is 12.
-pub(crate) fn limits(session: &Session, deadline: Deadline) -> Result<Option<Limits>, Failure> {
+pub fn limits(session: &Session, deadline: Deadline) -> Result<Option<Limits>, Failure> {
     const SQL: &str = "select pg_size_bytes(current_setting('max_wal_size')) as max_wal_size, \
          pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) as bound, \
          pg_size_bytes(current_setting('wal_segment_size')) as segment \
@@ -39,27 +39,27 @@ pub(crate) fn limits(session: &Session, deadline: Deadline) -> Result<Option<Lim
 
 /// Whether the other configuration files give a size. To leave `postgresql.auto.conf` out, PostgreSQL is asked about a
 /// data directory that has none.
-pub(crate) fn is_configured(instance: &Instance, deadline: Deadline) -> Result<bool, Failure> {
+pub fn is_configured(instance: &Instance, deadline: Deadline) -> Result<bool, Failure> {
     let elsewhere = format!("data_directory={}", instance.data_directory().join("global").display());
     let program = settings::question(instance, &instance.parameters.pgdata, NAME).map_err(Failure::of)?;
     Ok(program.args(["-c", &elsewhere]).run(deadline).map_err(Failure::of)?.trim() != "0")
 }
 
 /// The bytes of all segments in `pg_wal`.
-pub(crate) fn in_wal(instance: &Instance, segment: u64) -> u64 {
+pub fn in_wal(instance: &Instance, segment: u64) -> u64 {
     let files = fs::read_dir(instance.data_directory().join("pg_wal")).into_iter().flatten().flatten();
     files.filter_map(|file| parse_segment_name(file.file_name().to_str()?, segment)).map(|_| segment).sum()
 }
 
 /// Reads the file.
-pub(crate) fn read(instance: &Instance, deadline: Deadline) -> Result<Lines, Failure> {
+pub fn read(instance: &Instance, deadline: Deadline) -> Result<Lines, Failure> {
     let data = instance.data_directory().to_owned();
     let text = as_owner::run(instance, move || auto_conf::read(&data), deadline);
     Ok(parse(&text.map_err(|error| Failure::generic(format!("cannot read {}: {error}", auto_conf::NAME)))?))
 }
 
 /// Writes the agent's line, or removes it for a size of 0. All other lines stay as they are.
-pub(crate) fn write(instance: &Instance, size: u64, deadline: Deadline) -> Result<(), Failure> {
+pub fn write(instance: &Instance, size: u64, deadline: Deadline) -> Result<(), Failure> {
     let data = instance.data_directory().to_owned();
     let written = as_owner::run(instance, move || auto_conf::change(&data, |text| with_size(text, size)), deadline);
     written.map_err(|error| Failure::generic(format!("cannot write {}: {error}", auto_conf::NAME)))

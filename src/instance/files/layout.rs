@@ -18,8 +18,7 @@ pub(in crate::instance) fn identity(data: &Path) -> Option<String> {
 }
 
 /// The path of the rejoin marker of a data directory.
-#[must_use]
-pub(crate) fn marker_path(data: &Path) -> PathBuf {
+pub fn marker_path(data: &Path) -> PathBuf {
     beside(data, ".rejoin")
 }
 
@@ -27,7 +26,6 @@ pub(in crate::instance) const VERSION: &str = "PG_VERSION";
 pub(in crate::instance) const ABANDONED: &str = "PG_VERSION.abandoned";
 
 /// Whether an administrator abandoned a rejoin and left a directory that is not a usable instance.
-#[must_use]
 pub fn was_abandoned(data: &Path) -> bool {
     !data.join(VERSION).exists() && fs::symlink_metadata(data.join(ABANDONED)).is_ok()
 }
@@ -35,12 +33,12 @@ pub fn was_abandoned(data: &Path) -> bool {
 pub(in crate::instance) const PREFIX: &str = ".pgbaton-copy-";
 
 /// Whether this is the name of a staging directory.
-pub(crate) fn is_name(name: &str) -> bool {
+pub fn is_name(name: &str) -> bool {
     name.strip_prefix(PREFIX).is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
 /// The sorted names in a directory; empty if it cannot be read.
-pub(crate) fn entries(directory: &Path) -> Vec<OsString> {
+pub fn entries(directory: &Path) -> Vec<OsString> {
     let names = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.file_name());
     names.collect::<BTreeSet<_>>().into_iter().collect()
 }

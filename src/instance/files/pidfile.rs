@@ -21,7 +21,6 @@ pub struct PidFile {
 
 impl PidFile {
     /// Parses any text; lines that are missing or invalid stay unknown.
-    #[must_use]
     pub fn parse(text: &str) -> Self {
         let line = |number: usize| text.lines().nth(number - 1).map(str::trim).filter(|l| !l.is_empty());
         PidFile {
@@ -40,13 +39,12 @@ impl PidFile {
 }
 
 /// Reads the instance's `postmaster.pid`, if it exists.
-#[must_use]
 pub fn read(instance: &Instance) -> Option<PidFile> {
     Some(PidFile::parse(&read_small(&instance.data_directory().join("postmaster.pid")).ok()?))
 }
 
 /// The system's error, if the file may be there and cannot be read.
-pub(crate) fn unreadable(instance: &Instance) -> Option<String> {
+pub fn unreadable(instance: &Instance) -> Option<String> {
     let path = instance.data_directory().join("postmaster.pid");
     let error = read_small(&path).err().filter(|error| error.kind() != std::io::ErrorKind::NotFound)?;
     Some(format!("cannot read {}: {error}", path.display()))

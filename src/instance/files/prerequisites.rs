@@ -17,7 +17,7 @@ const END: &str = "pgbaton_end_of_check";
 const UNLOADABLE: [&str; 3] = ["could not access file", "could not load library", "incompatible library"];
 
 /// What is known to be missing, with the cure.
-pub(crate) fn lack(instance: &Instance, configured: &Settings, deadline: Deadline) -> Option<String> {
+pub fn lack(instance: &Instance, configured: &Settings, deadline: Deadline) -> Option<String> {
     let value = |name| configured.get(name).map_or("", |value| value.trim());
     lack_of_directory(value(SOCKET_DIRECTORIES)).or_else(|| lack_of_library(instance, value(LIBRARIES), deadline))
 }

@@ -32,61 +32,45 @@ struct Promise {
 }
 
 /// The newest timeline that the cluster created, or was about to create.
-#[must_use]
 pub fn promised_timeline(instance: &Instance) -> Option<Timeline> {
     read(instance.data_directory()).timeline
 }
 
 /// The last timeline that the agent created, or was about to create, by promoting this node.
-#[must_use]
 pub fn own_timeline(instance: &Instance) -> Option<Timeline> {
     read(instance.data_directory()).own
 }
 
 /// The last timeline that an administrator was seen to create on this instance.
-#[must_use]
 pub fn timeline_by_hand(instance: &Instance) -> Option<Stretch> {
     read(instance.data_directory()).by_hand.map(|history| history.last())
 }
 
 /// Where this instance was seen to start taking writes on another node's timeline. It does not apply to a later copy at
 /// the same path.
-#[must_use]
 pub fn wrote_on(instance: &Instance) -> Option<Position> {
     let (from, of) = read(instance.data_directory()).wrote?;
     (of == directory(instance.data_directory())?).then_some(from)
 }
 
 /// Records or clears the position that [`wrote_on`] returns.
-///
-/// # Errors
-/// As [`promise_timeline`].
 pub fn note_wrote_on(instance: &Instance, from: Option<Position>, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
     change_promise(instance, move |promise| promise.wrote = from.zip(directory(&data)), deadline)
 }
 
 /// Records a timeline of the cluster, durably and atomically.
-///
-/// # Errors
-/// When the instance's system user may not write beside the data directory.
 pub fn promise_timeline(instance: &Instance, timeline: Timeline, deadline: Deadline) -> Result<(), AsOwnerError> {
     change_promise(instance, move |promise| promise.timeline = Some(timeline), deadline)
 }
 
 /// Like [`promise_timeline`], for a timeline that this node is about to create.
-///
-/// # Errors
-/// As [`promise_timeline`].
 pub fn promise_own_timeline(instance: &Instance, timeline: Timeline, deadline: Deadline) -> Result<(), AsOwnerError> {
     let (timeline, own) = (Some(timeline), Some(timeline));
     change_promise(instance, move |promise| (promise.timeline, promise.own) = (timeline, own), deadline)
 }
 
 /// Records or clears a timeline that an administrator created.
-///
-/// # Errors
-/// As [`promise_timeline`].
 pub fn note_timeline_by_hand(
     instance: &Instance,
     made: Option<Stretch>,
@@ -96,9 +80,6 @@ pub fn note_timeline_by_hand(
 }
 
 /// Whether the instance's system user may write beside the data directory.
-///
-/// # Errors
-/// When that cannot be found out.
 pub fn may_write_beside(instance: &Instance, deadline: Deadline) -> Result<bool, AsOwnerError> {
     let path = promise_path(instance.data_directory());
     let parent = path.parent().unwrap_or(Path::new("/")).to_owned();

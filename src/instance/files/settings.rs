@@ -33,21 +33,16 @@ pub enum SettingsError {
 
 /// Asks `postgres -C` for each setting, all at the same time. The server itself reads its files,
 /// so includes and `postgresql.auto.conf` count as they will at the start.
-///
-/// # Errors
-/// When one of the settings cannot be read.
 pub fn read(instance: &Instance, names: &[&str], deadline: Deadline) -> Result<Settings, SettingsError> {
     read_in(instance, &instance.parameters.pgdata, &[], names, deadline)
 }
 
 /// The value of one setting; `None` when it is empty or cannot be read.
-#[must_use]
 pub fn read_one(instance: &Instance, name: &'static str, deadline: Deadline) -> Option<String> {
     read(instance, &[name], deadline).ok()?.remove(name).filter(|value| !value.is_empty())
 }
 
 /// The path and text of `pg_hba.conf`, if the instance's system user can read it.
-#[must_use]
 pub fn hba_file(instance: &Instance, deadline: Deadline) -> Option<(PathBuf, String)> {
     let path = PathBuf::from(read_one(instance, "hba_file", deadline)?);
     let read = path.clone();
@@ -57,9 +52,6 @@ pub fn hba_file(instance: &Instance, deadline: Deadline) -> Option<(PathBuf, Str
 
 /// Like [`read`], for another data directory. That overrides a `data_directory` in the configuration, which Debian
 /// sets.
-///
-/// # Errors
-/// When one of the settings cannot be read.
 pub(in crate::instance) fn read_for(
     instance: &Instance,
     data: &Path,
@@ -87,7 +79,7 @@ pub(in crate::instance) fn complaints(instance: &Instance, deadline: Deadline) -
 
 /// Whether the files have a mistake for which a reload applies none of their settings. A wrong value costs only itself.
 /// PostgreSQL finds the former before it sets `lc_messages` (`ProcessConfigFileInternal`), so they are in English.
-pub(crate) fn blocks_reloads(instance: &Instance, deadline: Deadline) -> bool {
+pub fn blocks_reloads(instance: &Instance, deadline: Deadline) -> bool {
     const MISTAKES: [&str; 8] = [
         "syntax error in file",
         "unrecognized configuration parameter",

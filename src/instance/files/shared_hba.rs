@@ -23,16 +23,16 @@ const LONGEST: u64 = 1 << 20;
 
 /// The file and those beside it, as they were read.
 #[derive(Clone, Debug)]
-pub(crate) struct HbaFiles {
+pub struct HbaFiles {
     /// With links resolved.
-    pub(crate) path: PathBuf,
+    pub path: PathBuf,
     present: Vec<u8>,
     own: Option<Vec<u8>>,
     previous: Option<Vec<u8>>,
 }
 
 impl HbaFiles {
-    pub(crate) fn read(instance: &Instance, path: &Path, deadline: Deadline) -> Result<Self, String> {
+    pub fn read(instance: &Instance, path: &Path, deadline: Deadline) -> Result<Self, String> {
         let named = path.to_owned();
         let work = move || {
             let path = named.canonicalize().unwrap_or(named);
@@ -42,22 +42,22 @@ impl HbaFiles {
         as_owner::run(instance, work, deadline).map_err(|error| format!("cannot read {}: {error}", path.display()))
     }
 
-    pub(crate) fn rules(&self) -> SharedHba {
+    pub fn rules(&self) -> SharedHba {
         rules_in(&self.present)
     }
 
     /// The same, if an agent has written them.
-    pub(crate) fn shared_rules(&self) -> Option<SharedHba> {
+    pub fn shared_rules(&self) -> Option<SharedHba> {
         is_shared(&self.present).then(|| self.rules())
     }
 
     /// Whether the agent has yet to log in after a change.
-    pub(crate) fn is_on_trial(&self) -> bool {
+    pub fn is_on_trial(&self) -> bool {
         self.previous.is_some()
     }
 
     /// The content that the file should have, if that is another.
-    pub(crate) fn due(&self, shared: &SharedHba) -> Option<Vec<u8>> {
+    pub fn due(&self, shared: &SharedHba) -> Option<Vec<u8>> {
         let wanted = match shared.0[..] {
             [] => self.own.clone().filter(|_| is_shared(&self.present))?,
             _ => format!("{HEAD}{}", shared.text()).into_bytes(),
@@ -66,7 +66,7 @@ impl HbaFiles {
     }
 
     /// Replaces the file, on trial.
-    pub(crate) fn install(&self, instance: &Instance, content: Vec<u8>, deadline: Deadline) -> Result<(), String> {
+    pub fn install(&self, instance: &Instance, content: Vec<u8>, deadline: Deadline) -> Result<(), String> {
         self.change(instance, deadline, move |files| {
             if !is_shared(&files.present) && !files.present.is_empty() {
                 files.write(OWN, &files.present)?;
@@ -79,14 +79,14 @@ impl HbaFiles {
     }
 
     /// Makes the file the one from before the trial, or the one on trial again.
-    pub(crate) fn put_back(&self, instance: &Instance, previous: bool, deadline: Deadline) -> Result<(), String> {
+    pub fn put_back(&self, instance: &Instance, previous: bool, deadline: Deadline) -> Result<(), String> {
         self.change(instance, deadline, move |files| {
             files.write("", files.previous.as_ref().filter(|_| previous).unwrap_or(&files.present))
         })
     }
 
     /// Ends the trial with the file as it is now.
-    pub(crate) fn end_trial(&self, instance: &Instance, deadline: Deadline) -> Result<(), String> {
+    pub fn end_trial(&self, instance: &Instance, deadline: Deadline) -> Result<(), String> {
         self.change(instance, deadline, |files| {
             if read(&files.path)? == files.own {
                 remove_file(&beside(&files.path, OWN))?;
@@ -112,12 +112,12 @@ impl HbaFiles {
     }
 }
 
-pub(crate) fn rules_in(content: &[u8]) -> SharedHba {
+pub fn rules_in(content: &[u8]) -> SharedHba {
     SharedHba::of_file(&String::from_utf8_lossy(content))
 }
 
 /// When a file was last changed in any way.
-pub(crate) fn changed_at(path: &Path) -> Option<(i64, i64)> {
+pub fn changed_at(path: &Path) -> Option<(i64, i64)> {
     fs::metadata(path).ok().map(|found| (found.ctime(), found.ctime_nsec()))
 }
 

@@ -26,8 +26,7 @@ const LONGEST: u64 = 1 << 16;
 
 /// Makes the file hold these settings, and returns whether it had others. Without settings there is no file.
 ///
-/// # Errors
-/// Why the settings cannot be used. The server's configuration is then as it was.
+/// The error says why the settings cannot be used. The server's configuration is then as it was.
 pub fn install(instance: &Instance, wanted: &SharedSettings, deadline: Deadline) -> Result<bool, String> {
     let (text, found) = (text_of(wanted), existing(instance, ""));
     let before = found.as_ref().map_or(Ok(String::new()), |path| read(instance, path, deadline))?;
@@ -50,9 +49,6 @@ pub fn install(instance: &Instance, wanted: &SharedSettings, deadline: Deadline)
 }
 
 /// Has PostgreSQL check the names and values, except those of extensions.
-///
-/// # Errors
-/// Its complaint.
 pub fn check(instance: &Instance, wanted: &SharedSettings, deadline: Deadline) -> Result<(), String> {
     let options: Vec<_> = wanted.values().iter().map(|(name, value)| format!("{name}={value}")).collect();
     let options: Vec<_> = options.iter().flat_map(|option| ["-c", option]).collect();
@@ -73,9 +69,6 @@ pub fn check(instance: &Instance, wanted: &SharedSettings, deadline: Deadline) -
 }
 
 /// Makes sure that a reload would give the server the file with this digest, or none.
-///
-/// # Errors
-/// When its configuration has a mistake, or does not include the file any more.
 pub fn require_included(instance: &Instance, digest: Option<u64>, deadline: Deadline) -> Result<(), String> {
     settings::read(instance, &["port"], deadline).map_err(|error| error.to_string())?;
     let found = settings::read_one(instance, MARK, deadline).and_then(|mark| mark.parse().ok());
@@ -92,7 +85,6 @@ fn not_included(instance: &Instance) -> String {
 }
 
 /// Puts back the file of the last start. Returns whether that is another one.
-#[must_use]
 pub fn fall_back(instance: &Instance, deadline: Deadline) -> bool {
     let Some(path) = existing(instance, LAST_STARTED) else { return false };
     let work = move || {
@@ -111,7 +103,7 @@ pub fn note_started(instance: &Instance, deadline: Deadline) {
 }
 
 /// The settings in the file, which may have come with a copy from another cluster.
-pub(crate) fn installed(instance: &Instance, deadline: Deadline) -> Result<SharedSettings, String> {
+pub fn installed(instance: &Instance, deadline: Deadline) -> Result<SharedSettings, String> {
     let text = existing(instance, "").map_or(Ok(String::new()), |path| read(instance, &path, deadline))?;
     settings_of(&text).ok_or_else(|| format!("{NAME} was edited by hand; remove it, or copy it anew"))
 }

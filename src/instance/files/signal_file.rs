@@ -38,34 +38,28 @@ pub enum SignalFileError {
 }
 
 /// Whether `recovery.signal` exists: a backup was restored here and its recovery has not finished.
-#[must_use]
 pub fn has_recovery_signal(instance: &Instance) -> bool {
     fs::symlink_metadata(instance.data_directory().join(RECOVERY_SIGNAL)).is_ok()
 }
 
 /// Whether the server is, or was, started as a standby. A promotion removes the file when it completes.
-#[must_use]
 pub fn has_standby_signal(instance: &Instance) -> bool {
     instance.data_directory().join("standby.signal").exists()
 }
 
 /// Whether a promotion was requested that the startup process has not picked up yet. It removes the file when it does
 /// (`CheckForStandbyTrigger` in xlogrecovery.c), and so does a starting postmaster.
-#[must_use]
 pub fn has_promote_signal(instance: &Instance) -> bool {
     instance.data_directory().join("promote").exists()
 }
 
 /// Creates `standby.signal` and syncs it to disk.
-///
-/// # Errors
-/// When the file cannot be created.
 pub fn write_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
     in_data_directory(instance, "standby.signal", make_standby, deadline)
 }
 
 /// Removes `standby.signal` durably, so that the next start makes a primary.
-pub(crate) fn remove_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
+pub fn remove_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
     let remove = |data: &Path| remove_file(&data.join("standby.signal")).and_then(|()| sync_directory(data));
     in_data_directory(instance, "standby.signal", remove, deadline)
 }

@@ -9,7 +9,7 @@ use crate::sys::{Deadline, read_as};
 const LARGEST: u64 = 16 << 20;
 
 /// Each format in English, and translated. It is empty for English, or if no catalog is found.
-pub(crate) fn of_server(instance: &Instance, deadline: Deadline) -> Vec<(String, String)> {
+pub fn of_server(instance: &Instance, deadline: Deadline) -> Vec<(String, String)> {
     let find = || {
         let (user, major) = (instance.owner().ok()?, data_directory::major_version(instance)?);
         let locale = settings::read_one(instance, "lc_messages", deadline)?;

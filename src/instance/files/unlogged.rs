@@ -8,7 +8,7 @@ use crate::instance::Instance;
 use crate::sys::Deadline;
 
 /// Whether any database has an unlogged relation. Only those have an initialization fork.
-pub(crate) fn has_relations(instance: &Instance, deadline: Deadline) -> Result<bool, AsOwnerError> {
+pub fn has_relations(instance: &Instance, deadline: Deadline) -> Result<bool, AsOwnerError> {
     let data = instance.data_directory().to_owned();
     as_owner::run(instance, move || Ok(has_init_fork(&data)), deadline)
 }

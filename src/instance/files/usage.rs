@@ -16,7 +16,7 @@ use crate::sys::Deadline;
 const OF_SYSTEM: [&str; 4] = ["/var/lib/pacemaker", "/run", "/dev/shm", "/tmp"];
 
 /// Each volume once. A directory that is missing is left out.
-pub(crate) fn of_volumes(instance: &Instance, deadline: Deadline) -> Result<Vec<Usage>, AsOwnerError> {
+pub fn of_volumes(instance: &Instance, deadline: Deadline) -> Result<Vec<Usage>, AsOwnerError> {
     let data = instance.data_directory().to_owned();
     let logs = instance.log_file().parent().map(Path::to_owned);
     let system: Vec<_> = logs.into_iter().chain(OF_SYSTEM.map(PathBuf::from)).collect();

@@ -25,7 +25,7 @@ struct Look {
 
 /// What is in the certificate's file, and when it or the key last changed, in milliseconds since the Unix epoch. `None`
 /// if that cannot be found out, as without `openssl`.
-pub(crate) fn examine(
+pub fn examine(
     instance: &Instance,
     certificate: &Path,
     key: Option<&Path>,
@@ -63,7 +63,7 @@ const NAMES: [&str; 4] = ["ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"]
 
 /// Why a certificate is not known to be usable.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Doubt {
+pub enum Doubt {
     #[error("{0}")]
     Unusable(String),
     #[error("{0}")]
@@ -72,7 +72,7 @@ pub(crate) enum Doubt {
 
 /// Why the server's certificates would keep it from starting. A reload passes over that. What cannot be examined is no
 /// fault, since `openssl` is optional.
-pub(crate) fn fault_at_start(instance: &Instance, deadline: Deadline) -> Option<String> {
+pub fn fault_at_start(instance: &Instance, deadline: Deadline) -> Option<String> {
     let configured = settings::read(instance, &NAMES, deadline).ok()?;
     match check_configured(instance, &configured, deadline) {
         Err(Doubt::Unusable(why)) => Some(why),
@@ -81,7 +81,7 @@ pub(crate) fn fault_at_start(instance: &Instance, deadline: Deadline) -> Option<
 }
 
 /// Returns the server's key, if it has TLS.
-pub(crate) fn check_configured(
+pub fn check_configured(
     instance: &Instance,
     configured: &Settings,
     deadline: Deadline,
@@ -139,7 +139,7 @@ fn check(instance: &Instance, certificate: &Path, key: Option<&Path>, deadline: 
 }
 
 /// Such a key cannot be compared with its certificate.
-pub(crate) fn has_passphrase(instance: &Instance, key: &Path, deadline: Deadline) -> Option<bool> {
+pub fn has_passphrase(instance: &Instance, key: &Path, deadline: Deadline) -> Option<bool> {
     let key = key.to_owned();
     as_owner::run(instance, move || Ok(read_up_to(&key.canonicalize()?, 1 << 16)?.contains("ENCRYPTED")), deadline).ok()
 }
@@ -181,16 +181,13 @@ fn is_private(key: &Metadata) -> bool {
 
 /// Reads `notAfter=Jan  2 03:04:05 2036 GMT`. OpenSSL 1.1 has no other format.
 fn end_in(printed: &str) -> Option<Moment> {
-    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let line = printed.lines().find_map(|line| line.strip_prefix("notAfter="))?;
-    let [month, day, time, year, "GMT"] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
-    let month = MONTHS.iter().position(|name| *name == month)? + 1;
-    format!("{year}-{month:02}-{day:0>2}T{time}Z").parse().ok()
+    Moment::in_format("%b %e %T %Y GMT", line.trim())
 }
 
 /// Whether libpq would accept the certificate for this host; `None` if `openssl` does not tell. From version 15 on it
 /// compares an address with the certificate's addresses too.
-pub(crate) fn has_name(instance: &Instance, certificate: &Path, name: &str, deadline: Deadline) -> Option<bool> {
+pub fn has_name(instance: &Instance, certificate: &Path, name: &str, deadline: Deadline) -> Option<bool> {
     let ask = |options: &[&str]| {
         let x509 = Program::new("openssl").owned_by(&instance.owner().ok()?).args(["x509", "-noout"]).args(options);
         Some(x509.arg("-in").arg(certificate).output(deadline).ok()?.stdout)

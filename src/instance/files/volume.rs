@@ -17,9 +17,6 @@ use crate::policy::slots::view::Volume;
 use crate::sys::Deadline;
 
 /// The volume of `pg_wal`, which may be a symbolic link to another one.
-///
-/// # Errors
-/// When the file system cannot be queried.
 pub fn wal_volume(instance: &Instance) -> io::Result<Volume> {
     let found = statvfs(&instance.data_directory().join("pg_wal"))?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.fragment_size());
@@ -27,14 +24,12 @@ pub fn wal_volume(instance: &Instance) -> io::Result<Volume> {
 }
 
 /// Whether the volume of the data directory is read-only, as after `errors=remount-ro`. False when that is unknown.
-#[must_use]
 pub fn is_read_only(instance: &Instance) -> bool {
     statvfs(instance.data_directory()).is_ok_and(|found| found.flags().contains(FsFlags::ST_RDONLY))
 }
 
 /// A message if the volume of the data directory or of `pg_wal` is frozen or does not answer. The test touches both
 /// directories; any answer will do, even an error.
-#[must_use]
 pub fn stuck_volume(instance: &Instance, deadline: Deadline) -> Option<String> {
     let data = instance.data_directory().to_owned();
     let touch = |path: &Path| {
@@ -49,7 +44,6 @@ pub fn stuck_volume(instance: &Instance, deadline: Deadline) -> Option<String> {
 
 /// A message, with values and cure, if there is too little free space to promote.
 /// `None` also when the free space is unknown.
-#[must_use]
 pub fn lack_of_space_to_promote(instance: &Instance, deadline: Deadline) -> Option<String> {
     let free = wal_volume(instance).ok()?.free;
     let needed = space_needed(free, || Some(control::read(instance, deadline).ok()?.segment_size))?;
@@ -64,26 +58,17 @@ pub fn lack_of_space_to_promote(instance: &Instance, deadline: Deadline) -> Opti
 pub(in crate::instance) const RESERVE: u64 = 64 << 20;
 
 /// Checks that `size` bytes fit in a directory, which need not exist yet.
-///
-/// # Errors
-/// When they do not, with the sizes.
 pub(in crate::instance) fn require_space(place: &Path, size: u64) -> Result<(), String> {
     let volume = if place.is_dir() { place } else { place.parent().unwrap_or(Path::new("/")) };
     require_space_on(volume, place, size)
 }
 
 /// Checks that `size` bytes fit beside the data directory, which may be a volume of its own.
-///
-/// # Errors
-/// When they do not, with the sizes.
 pub(in crate::instance) fn require_space_beside(data: &Path, size: u64) -> Result<(), String> {
     require_space_on(data.parent().unwrap_or(Path::new("/")), data, size)
 }
 
 /// The bytes that the system user may still write on a volume.
-///
-/// # Errors
-/// When that cannot be determined.
 pub(in crate::instance) fn free_space(volume: &Path) -> Result<u64, String> {
     let found = statvfs(volume).map_err(|e| format!("cannot determine the free space of {}: {e}", volume.display()))?;
     Ok(found.blocks_available() * found.fragment_size())
@@ -96,9 +81,6 @@ pub(in crate::instance) struct Shortfall {
 }
 
 /// `None` if `size` bytes fit on the volume.
-///
-/// # Errors
-/// When the free space cannot be determined.
 pub(in crate::instance) fn shortfall(volume: &Path, size: u64) -> Result<Option<Shortfall>, String> {
     let (free, needed) = (free_space(volume)?, size + RESERVE);
     Ok((free < needed).then_some(Shortfall { free, needed }))

@@ -12,14 +12,14 @@ const ESTABLISHED: &str = "01";
 const FIN_WAIT1: &str = "04";
 
 /// The connection from this client to this port. A busy server has thousands, so they are not collected.
-pub(crate) fn find(client: SocketAddr, port: u16) -> Option<Connection> {
+pub fn find(client: SocketAddr, port: u16) -> Option<Connection> {
     let file = File::open(if client.is_ipv4() { "/proc/net/tcp" } else { "/proc/net/tcp6" }).ok()?;
     let mut all = BufReader::new(file).lines().map_while(Result::ok).filter_map(|line| connection(&line));
     all.find(|it| it.remote == client && it.local.port() == port)
 }
 
 /// The connections to this port, as far as they are read by the deadline.
-pub(crate) fn to_port(port: u16, deadline: Deadline) -> Vec<Connection> {
+pub fn to_port(port: u16, deadline: Deadline) -> Vec<Connection> {
     let mut found = Vec::new();
     for file in ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok()) {
         let lines = BufReader::new(file).lines().map_while(Result::ok).take_while(|_| !deadline.has_passed());

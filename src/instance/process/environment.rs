@@ -34,18 +34,18 @@ pub(in crate::instance) fn as_server(instance: &Instance, program: Program) -> P
 }
 
 /// Why the server would lack some of its variables. `pg_ctlcluster` would not start it at all.
-pub(crate) fn mistake(instance: &Instance) -> Option<String> {
+pub fn mistake(instance: &Instance) -> Option<String> {
     entries(instance).into_iter().find_map(Result::err)
 }
 
 /// The file to put a new variable into. A backup needs its keys when the data directory is gone, and must not hold them.
-pub(crate) fn file_to_edit(instance: &Instance) -> PathBuf {
+pub fn file_to_edit(instance: &Instance) -> PathBuf {
     let own = instance.parameters.config_file().with_file_name("environment");
     if own.exists() || !own.starts_with(instance.data_directory()) { own } else { COMMON.into() }
 }
 
 /// The names of the server's variables.
-pub(crate) fn names(instance: &Instance) -> Vec<String> {
+pub fn names(instance: &Instance) -> Vec<String> {
     entries(instance).into_iter().flatten().map(|(name, _)| name).collect()
 }
 

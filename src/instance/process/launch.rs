@@ -109,9 +109,6 @@ pub(in crate::instance) fn make_statistics_directory(instance: &Instance) {
 
 /// Starts the postmaster in its own session, so that it outlives the agent's process group, and returns at once.
 /// `options` override the configured ones. Its output goes to [`Instance::log_file`], which root owns.
-///
-/// # Errors
-/// When the program or the log file cannot be used.
 pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, LaunchError> {
     let owner = instance.owner()?;
     make_statistics_directory(instance);
@@ -160,7 +157,6 @@ pub(in crate::instance) fn spawn_itself(
 }
 
 /// Why a server has exited, from whichever log has it.
-#[must_use]
 pub fn last_words(instance: &Instance, server: &Launched) -> String {
     let own = server.words();
     let (data, before) = (instance.data_directory().to_owned(), server.collected.clone());
@@ -174,12 +170,12 @@ pub fn last_words(instance: &Instance, server: &Launched) -> String {
 }
 
 /// Why the running standby's WAL receiver has ended last, from whichever log the server writes.
-pub(crate) fn receivers_last_words(instance: &Instance, deadline: Deadline) -> Option<String> {
+pub fn receivers_last_words(instance: &Instance, deadline: Deadline) -> Option<String> {
     server_log::receivers_failure(&end_of_log(instance, deadline)?)
 }
 
 /// Why a server that is down has exited, if it has said so.
-pub(crate) fn cause_of_exit(instance: &Instance, deadline: Deadline) -> Option<String> {
+pub fn cause_of_exit(instance: &Instance, deadline: Deadline) -> Option<String> {
     server_log::cause_of_exit(&end_of_log(instance, deadline)?)
 }
 
@@ -221,9 +217,6 @@ fn for_appending(log: &File) -> io::Result<File> {
 /// a file whose process is gone, but refuses to start when the same user has a process with that id (`CreateLockFile`).
 /// That may be another program after a reboot, a thread of the agent, or a postmaster that was killed and not yet
 /// reaped. It also refuses a file without a process id, which a loss of power can leave.
-///
-/// # Errors
-/// When the file is in the way and cannot be removed.
 pub fn remove_stale_pid_file(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
     if pidfile::read(instance).is_none() || processes::is_running(instance) {
         return Ok(());

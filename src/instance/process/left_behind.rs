@@ -14,6 +14,7 @@ use nix::sys::signal::Signal;
 use super::processes;
 use super::procfs::is_alive;
 use crate::instance::Instance;
+use crate::instance::process::procfs::process_ids;
 use crate::sys::{Deadline, Pace, ProcessHandle, Program};
 
 /// The variable by which such a program is known, whatever its parent, session and directory have become.
@@ -28,7 +29,7 @@ pub(in crate::instance) fn marked(instance: &Instance, program: Program) -> Prog
 }
 
 /// Terminates those programs. The postmaster must be gone.
-pub(crate) fn terminate(instance: &Instance) {
+pub fn terminate(instance: &Instance) {
     for signal in [Signal::SIGTERM, Signal::SIGKILL] {
         let found = find(instance);
         if found.is_empty() {
@@ -49,10 +50,8 @@ pub(crate) fn terminate(instance: &Instance) {
 
 fn find(instance: &Instance) -> Vec<i32> {
     let Ok(owner) = instance.owner() else { return Vec::new() };
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let of_owner = entries.filter(|entry| entry.metadata().is_ok_and(|process| process.uid() == owner.uid()));
-    let pids = of_owner.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|pid| is_left_behind(instance, *pid)).collect()
+    let is_owners = |pid: &i32| fs::metadata(format!("/proc/{pid}")).is_ok_and(|process| process.uid() == owner.uid());
+    process_ids().filter(|pid| is_owners(pid) && is_left_behind(instance, *pid)).collect()
 }
 
 fn is_left_behind(instance: &Instance, pid: i32) -> bool {
@@ -61,7 +60,7 @@ fn is_left_behind(instance: &Instance, pid: i32) -> bool {
     };
     let data = instance.data_directory();
     let is_marked = || has("environ", format!("{VARIABLE}={}", data.to_string_lossy()).as_bytes());
-    // A server that was adopted, or started by 0.4.0, has no such variable.
+    // A server that was adopted has no such variable.
     let is_pgbackrest =
         || has("cmdline", b"archive-push:async") && has("cmdline", data.join("pg_wal").as_os_str().as_bytes());
     !processes::of(instance).is_server(pid) && (is_marked() || is_pgbackrest())

@@ -14,7 +14,7 @@ use crate::instance::Instance;
 use crate::sys::{ms_since_boot, read_text};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Mark {
+pub enum Mark {
     /// The cluster has made it its primary, which it stays until it ends.
     Promoted,
     /// `pgbaton node drain` is about to stop it.
@@ -37,14 +37,14 @@ impl Mark {
 }
 
 /// Names the running postmaster for this long. Without one, no health check passes anyway.
-pub(crate) fn publish(mark: Mark, instance: &Instance, resource: &str, time: Duration) -> io::Result<()> {
+pub fn publish(mark: Mark, instance: &Instance, resource: &str, time: Duration) -> io::Result<()> {
     let Some((pid, started)) = postmaster_identity(instance) else { return Ok(()) };
     let end = ms_since_boot().saturating_add(time.as_secs().saturating_mul(1000));
     write(mark, resource, &format!("{pid} {started} {end}\n"))
 }
 
 /// Names this postmaster as the primary, unless it is named already.
-pub(crate) fn publish_promoted(resource: &str, (pid, started): (i32, u64)) -> io::Result<()> {
+pub fn publish_promoted(resource: &str, (pid, started): (i32, u64)) -> io::Result<()> {
     let text = format!("{pid} {started}\n");
     let is_named = read_text(Mark::Promoted.directory().join(resource)).is_ok_and(|found| found == text);
     if is_named { Ok(()) } else { write(Mark::Promoted, resource, &text) }
@@ -60,19 +60,19 @@ fn write(mark: Mark, resource: &str, text: &str) -> io::Result<()> {
 }
 
 /// Whether any resource names this instance's live postmaster.
-pub(crate) fn is_on(mark: Mark, instance: &Instance) -> bool {
+pub fn is_on(mark: Mark, instance: &Instance) -> bool {
     let marked = postmasters(mark);
     // Every login asks, and there usually is no mark.
     !marked.is_empty() && postmaster_identity(instance).is_some_and(|postmaster| marked.contains(&postmaster))
 }
 
 /// Ends the mark early. There usually is none.
-pub(crate) fn withdraw(mark: Mark, resource: &str) {
+pub fn withdraw(mark: Mark, resource: &str) {
     let _ = fs::remove_file(mark.directory().join(resource));
 }
 
 /// The process ids and start times of the postmasters that are named now.
-pub(crate) fn postmasters(mark: Mark) -> Vec<(i32, u64)> {
+pub fn postmasters(mark: Mark) -> Vec<(i32, u64)> {
     let files = fs::read_dir(mark.directory()).into_iter().flatten().flatten();
     files.filter_map(|file| named_in(&read_text(file.path()).ok()?, ms_since_boot())).collect()
 }

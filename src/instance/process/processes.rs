@@ -30,7 +30,6 @@ pub(in crate::instance) fn of(instance: &Instance) -> Processes {
 }
 
 /// Whether any server process of the data directory is alive.
-#[must_use]
 pub fn is_running(instance: &Instance) -> bool {
     !of(instance).all().is_empty()
 }
@@ -78,7 +77,6 @@ pub fn reload(instance: &Instance) {
 }
 
 /// The live postmaster's process id.
-#[must_use]
 pub fn postmaster(instance: &Instance) -> Option<i32> {
     let processes = of(instance);
     let named = read(instance).and_then(|file| file.pid).filter(|pid| processes.is_postmaster(*pid));
@@ -86,19 +84,17 @@ pub fn postmaster(instance: &Instance) -> Option<i32> {
 }
 
 /// Whether the postmaster is stopped by a signal or a debugger.
-#[must_use]
 pub fn is_postmaster_suspended(instance: &Instance) -> bool {
     postmaster(instance).is_some_and(super::procfs::is_suspended)
 }
 
 /// Whether a restart would run another `postgres` than this server process does. Without any, none would succeed.
-#[must_use]
 pub fn is_upgraded(instance: &Instance, pid: i32) -> bool {
     super::procfs::is_outdated(pid) && instance.program("postgres").exists()
 }
 
 /// The libraries that the postmaster has loaded. The kernel's name for one changes when its file is moved or removed.
-pub(crate) fn libraries(instance: &Instance) -> Option<BTreeSet<String>> {
+pub fn libraries(instance: &Instance) -> Option<BTreeSet<String>> {
     let maps = fs::read(format!("/proc/{}/maps", postmaster(instance)?)).ok()?;
     let maps = String::from_utf8_lossy(&maps);
     let paths = maps.lines().filter_map(|line| line.get(line.find('/')?..));
@@ -121,13 +117,11 @@ pub(in crate::instance) fn logged_in(instance: &Instance) -> BTreeSet<i32> {
 }
 
 /// The configuration overrides that the server runs with; `None` also when no postmaster is alive.
-#[must_use]
 pub fn overrides(instance: &Instance) -> Option<Override> {
     Override::of(&arguments(instance)?)
 }
 
 /// Whether the running server is pinned to this timeline instead of following the latest.
-#[must_use]
 pub fn keeps_to(instance: &Instance, timeline: Timeline) -> bool {
     let option = format!("recovery_target_timeline={timeline}");
     arguments(instance).is_some_and(|arguments| arguments.contains(&option))
@@ -140,9 +134,6 @@ pub(in crate::instance) fn arguments(instance: &Instance) -> Option<Vec<String>>
 
 /// Requests a promotion as `pg_ctl promote` does, without waiting for it. Under SELinux that program runs as
 /// `postgresql_t`, and may not signal a server that was started from a shell.
-///
-/// # Errors
-/// When the server is no running standby, or the request cannot be written.
 pub fn promote(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     let refusal = |why: &str| Failure::generic(format!("cannot promote: {why}"));
     let pid = postmaster(instance).ok_or_else(|| refusal("the server does not run"))?;

@@ -5,6 +5,12 @@ use std::path::Path;
 
 use crate::sys::read_text;
 
+/// All processes of this machine.
+pub(in crate::instance) fn process_ids() -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
 /// Picks the postmaster when `postmaster.pid` does not name it: its children have changed their command line to
 /// `postgres: ...`.
 pub(in crate::instance) fn postmaster_among(pids: &[i32]) -> Option<i32> {
@@ -113,7 +119,7 @@ pub(in crate::instance) fn is_outdated(pid: i32) -> bool {
 }
 
 /// Whether the process has been reaped. Until then the kernel and PostgreSQL consider its id in use.
-pub(crate) fn is_gone(pid: i32) -> bool {
+pub fn is_gone(pid: i32) -> bool {
     !Path::new(&format!("/proc/{pid}")).exists()
 }
 

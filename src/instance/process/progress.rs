@@ -66,7 +66,7 @@ impl Watch {
     }
 
     /// Waits for progress, and returns whether there was any.
-    pub(crate) fn sees_work_by(mut self, deadline: Deadline) -> bool {
+    pub fn sees_work_by(mut self, deadline: Deadline) -> bool {
         let mut pace = Pace::up_to(STEP);
         while !self.has_worked() {
             if !pace.step(deadline) {
@@ -95,36 +95,31 @@ impl Whom {
 
 /// Watches the startup process, which replays WAL and ends recovery. The checkpointer's work does not advance a
 /// promotion.
-#[must_use]
 pub fn watch_startup(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup"]))
 }
 
 /// Watches the recovery of a server that cannot be queried, including its final checkpoint.
-#[must_use]
 pub fn watch_recovery(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup", "checkpointer"]))
 }
 
 /// Watches the WAL receiver.
-pub(crate) fn watch_receiver(instance: &Instance) -> Watch {
+pub fn watch_receiver(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["walreceiver"]))
 }
 
 /// Watches a checkpoint.
-#[must_use]
 pub fn watch_checkpointer(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["checkpointer"]))
 }
 
 /// Whether the startup process was stopped by a signal or a debugger.
-#[must_use]
 pub fn recovery_is_suspended(instance: &Instance) -> bool {
     titled(instance, &["startup"]).into_iter().any(is_suspended)
 }
 
 /// The WAL receiver or startup process, with its title, if it was stopped by a signal or a debugger.
-#[must_use]
 pub fn suspended_follower(instance: &Instance) -> Option<(i32, String)> {
     let of_server = processes::postmaster(instance).map(children).unwrap_or_default();
     let follows = |pid| ["startup", "walreceiver"].iter().any(|name| is_titled(pid, name));
@@ -133,7 +128,7 @@ pub fn suspended_follower(instance: &Instance) -> Option<(i32, String)> {
 }
 
 /// Whether the WAL receiver or the startup process is in a wait that no signal ends.
-pub(crate) fn follower_waits_for_disk(instance: &Instance) -> bool {
+pub fn follower_waits_for_disk(instance: &Instance) -> bool {
     titled(instance, &["startup", "walreceiver"]).into_iter().filter_map(Stat::of_live).any(|stat| stat.state == 'D')
 }
 
@@ -144,26 +139,23 @@ pub fn terminate_slot_sync(instance: &Instance) {
 }
 
 /// How long the startup process has been running a program, such as `restore_command`.
-#[must_use]
 pub fn fetches_for(instance: &Instance) -> Option<Duration> {
     let waiting = titled(instance, &["startup"]).into_iter().filter(|pid| !is_suspended(*pid));
     waiting.flat_map(children).filter_map(age_of).max()
 }
 
 /// The age of the startup process of a server that accepts no connections yet, unless it waits for its archive.
-#[must_use]
 pub fn starts_for(instance: &Instance) -> Option<Duration> {
     pidfile::read(instance).filter(|file| file.status == PostmasterStatus::Starting)?;
     titled(instance, &["startup"]).into_iter().filter(|pid| children(*pid).is_empty()).find_map(age_of)
 }
 
 /// The age of the youngest backend of a client that has logged in.
-pub(crate) fn newest_login(instance: &Instance) -> Option<Duration> {
+pub fn newest_login(instance: &Instance) -> Option<Duration> {
     processes::logged_in(instance).into_iter().filter_map(age_of).min()
 }
 
 /// The age of the postmaster.
-#[must_use]
 pub fn age(instance: &Instance) -> Option<Duration> {
     age_of(processes::postmaster(instance)?)
 }
@@ -171,7 +163,6 @@ pub fn age(instance: &Instance) -> Option<Duration> {
 /// Watches the current processes that a shutdown has to wait for. Left out are the postmaster, which only waits; the
 /// logging collector, which logs rejected clients; the archiver, which may have hours of work; and clients, whose
 /// computations (in PL/Python, for instance) may ignore signals.
-#[must_use]
 pub fn watch_shutdown(instance: &Instance) -> Watch {
     let is_waited_for = |pid: &i32| !is_titled(*pid, "archiver") && !is_client(&title(*pid));
     Watch::over(Whom::These(workers(instance).into_iter().filter(is_waited_for).collect()))
@@ -184,19 +175,17 @@ pub(super) fn watch_process(pid: i32) -> Watch {
 
 /// Watches the present archiver and its command. A server that shuts down starts no other, and each search for one would
 /// compete with thousands of backends that exit.
-#[must_use]
 pub fn watch_archiver(instance: &Instance) -> Watch {
     Watch::over(Whom::These(titled(instance, &["archiver"])))
 }
 
 /// Whether the archiver is working on a file (`archiver archiving 0000..`).
-#[must_use]
 pub fn is_archiving(instance: &Instance) -> bool {
     titled(instance, &["archiver"]).into_iter().any(|pid| title(pid).contains("archiver archiving"))
 }
 
 /// Makes the archiver look for work, which it otherwise does when a segment is full, or after a minute (pgarch.c).
-pub(crate) fn wake_archiver(instance: &Instance) {
+pub fn wake_archiver(instance: &Instance) {
     titled(instance, &["archiver"]).into_iter().for_each(|pid| processes::wake(instance, pid));
 }
 
@@ -207,14 +196,12 @@ pub fn terminate_archiver(instance: &Instance) {
 }
 
 /// The titles of the processes that a shutdown waits for.
-#[must_use]
 pub fn workers_in_words(instance: &Instance) -> String {
     let titles = workers(instance).into_iter().map(|pid| format!("{pid} ({})", title(pid)));
     titles.collect::<Vec<_>>().join(", ")
 }
 
 /// The id and title of the startup process, for messages.
-#[must_use]
 pub fn startup_in_words(instance: &Instance) -> String {
     let pid = titled(instance, &["startup"]).first().copied();
     pid.map_or("not seen".to_owned(), |pid| {
@@ -225,7 +212,6 @@ pub fn startup_in_words(instance: &Instance) -> String {
 
 /// Whether a WAL receiver streams, judged by its title: `walreceiver streaming 0/3000060` (`walreceiver.c`). Unknown
 /// while it is connecting, and when `update_process_title` is off.
-#[must_use]
 pub fn streams_by_title(instance: &Instance) -> Option<bool> {
     let receivers = titled(instance, &["walreceiver"]);
     let streams = receivers.iter().any(|pid| title(*pid).contains("walreceiver streaming"));
@@ -251,7 +237,6 @@ fn titled_among(mut pids: Vec<i32>, titles: &[&str]) -> Vec<i32> {
 }
 
 /// The id and start time of the live postmaster, which together are unique.
-#[must_use]
 pub fn postmaster_identity(instance: &Instance) -> Option<(i32, u64)> {
     let pid = processes::postmaster(instance)?;
     Some((pid, begin_of_live(pid)?))

@@ -15,6 +15,7 @@ use nix::sys::signal::Signal;
 
 use super::procfs::{begin_of_live, is_alive};
 use crate::instance::files::io::read_small;
+use crate::instance::process::procfs::process_ids;
 use crate::sys::{Owner, Ownership, ProcessHandle, is_on_another_server, runs_as};
 
 /// Identifies the processes of one data directory.
@@ -81,9 +82,7 @@ impl Processes {
 
     /// Every live server process of the data directory.
     pub(in crate::instance) fn all(&self) -> Vec<i32> {
-        let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
-        let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        pids.filter(|pid| self.is_server(*pid)).collect()
+        process_ids().filter(|pid| self.is_server(*pid)).collect()
     }
 
     /// Sends a signal to a server process, never to another that has reused its id: the process is pinned first and

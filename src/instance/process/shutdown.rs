@@ -25,7 +25,7 @@ pub struct Decoding {
 
 /// The WAL senders that may delay a shutdown only briefly.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Senders {
+pub struct Senders {
     /// Those of logical replication clients.
     pub decoding: Vec<Decoding>,
     /// Those whose receivers are not nodes of the cluster.
@@ -62,8 +62,7 @@ pub struct EndError(Vec<i32>, String);
 /// progress is abandoned early if nothing depends on it; only then is `is_elsewhere` asked whether another node has
 /// this node's WAL. The `decoding` senders are terminated if they delay it; their slots keep their position.
 ///
-/// # Errors
-/// When a process survives SIGKILL, which means that it hangs in the kernel.
+/// Fails when a process survives SIGKILL, which means that it hangs in the kernel.
 pub fn stop(
     instance: &Instance,
     budget: Budget,
@@ -74,7 +73,7 @@ pub fn stop(
 }
 
 /// Like [`stop`], with all the senders that are terminated if they delay it.
-pub(crate) fn stop_despite(
+pub fn stop_despite(
     instance: &Instance,
     budget: Budget,
     senders: &Senders,
@@ -95,9 +94,6 @@ pub(crate) fn stop_despite(
 }
 
 /// Stops a server that is known to hang, without trying a fast shutdown.
-///
-/// # Errors
-/// As [`stop`].
 pub fn stop_by_force(instance: &Instance, budget: Budget) -> Result<Ending, EndError> {
     force(instance, Instant::now(), after_giving_up(budget, Duration::ZERO, false)).map(|()| Ending::Forced)
 }
@@ -184,9 +180,6 @@ fn has_shutdown_checkpoint(instance: &Instance) -> bool {
 }
 
 /// Terminates server processes that have no postmaster. Does nothing if there is one.
-///
-/// # Errors
-/// When a process survives SIGKILL until the deadline.
 pub fn terminate_orphans(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
     if processes::postmaster(instance).is_some() { Ok(()) } else { kill_all(instance, deadline) }
 }

@@ -19,9 +19,6 @@ use crate::sys::Deadline;
 use crate::types::Failure;
 
 /// Abandons this instance's rejoin, if there is one and no worker is running, and describes the resulting state.
-///
-/// # Errors
-/// When a worker is running, or a file cannot be renamed.
 pub fn abandon_rejoin(instance: &Instance, deadline: Deadline) -> Result<String, Failure> {
     let data = instance.data_directory().to_owned();
     let shown = data.display().to_string();

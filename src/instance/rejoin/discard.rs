@@ -242,8 +242,8 @@ pub(super) fn forget_own_files(data: &Path, marker: &mut Marker) {
 mod tests {
     use super::*;
     use crate::instance::directories::outside;
-    use crate::instance::rejoin::Task;
-    use crate::policy::rejoin::plan::Plan;
+    use crate::instance::rejoin::marker::Task;
+    use crate::policy::rejoin::plan::{Allowance, Plan, Primary, Work};
     use crate::policy::rejoin::standing::Trouble;
     use crate::types::{Rejoin, Timeline};
 
@@ -256,8 +256,14 @@ mod tests {
             fs::write(root.join(file), "15").unwrap();
         }
         std::os::unix::fs::symlink(root.join("wal"), data.join("pg_wal")).unwrap();
-        let mut marker =
-            Marker::new(Task::Clone, &Trouble::Wrote(Timeline(1)), Rejoin::None, &"srv3".parse().unwrap(), 3);
+        let primary = Primary::of(&"7 srv2 1@0/0".parse().unwrap(), None);
+        let allowance = Allowance { may_clone: false, keep: 3 };
+        let mut marker = Marker::from(&Plan::new(
+            Work::clone_for(&Trouble::Wrote(Timeline(1)), primary),
+            String::new(),
+            "srv3".to_owned(),
+            allowance,
+        ));
         let outside = outside::find(&data).unwrap();
         fs::write(root.join("wal/shop.dump"), "").unwrap();
         assert!(refuse_what_cannot_go(&data, &outside).unwrap_err().contains("shop.dump does not belong"));

@@ -21,23 +21,23 @@ const LONG: Duration = Duration::from_secs(24 * 3600);
 const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 
 /// Where the backup goes, and what it must be of.
-pub(crate) struct Wanted<'a> {
-    pub(crate) command: &'a str,
+pub struct Wanted<'a> {
+    pub command: &'a str,
     /// It does not exist yet, and becomes the instance's data directory later.
-    pub(crate) directory: &'a Path,
-    pub(crate) tablespaces: &'a [PathBuf],
-    pub(crate) waldir: Option<&'a Path>,
-    pub(crate) system: &'a str,
+    pub directory: &'a Path,
+    pub tablespaces: &'a [PathBuf],
+    pub waldir: Option<&'a Path>,
+    pub system: &'a str,
 }
 
 /// Refuses a command that the system user's shell cannot run.
-pub(crate) fn refuse_mistyped(instance: &Instance, command: &str) -> Result<(), String> {
+pub fn refuse_mistyped(instance: &Instance, command: &str) -> Result<(), String> {
     shell::refuse_mistyped(instance, command, Deadline::after(SHORT))
 }
 
 /// Runs the command, and leaves what `pg_basebackup` would. `ask` runs a replication command on the primary, and
 /// `report` gets the bytes so far.
-pub(crate) fn fetch(
+pub fn fetch(
     instance: &Instance,
     wanted: &Wanted<'_>,
     ask: &dyn Fn(&str) -> Result<String, String>,

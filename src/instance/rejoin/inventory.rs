@@ -4,13 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::marker::Marker;
-use super::supervisor::{Rejoining, rejoining};
+use super::supervisor::rejoining;
 use crate::instance::Instance;
 use crate::instance::directories::kept::{self, Kept, LIST, text_of_list};
 use crate::instance::directories::paths::{names, resolve};
 use crate::instance::files::as_owner::{self, AsOwnerError};
+use crate::policy::rejoin::marker::Stage;
 use crate::sys::Deadline;
-use crate::types::{KeptAside, KeptEntry, KeptVersion};
+use crate::types::KeptAside;
 
 /// One kept directory.
 #[derive(Clone, Debug)]
@@ -21,24 +22,17 @@ pub struct Item {
     pub readme: String,
     /// The directories of WAL and tablespaces that belong to it.
     pub outside: Vec<PathBuf>,
-    pub(crate) version: Option<KeptVersion>,
     kept: Kept,
 }
 
 impl Item {
     /// Where it is.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.kept.path
-    }
-
-    pub(crate) fn entry(&self) -> KeptEntry {
-        (self.summary.clone(), self.version)
     }
 }
 
 /// A text that changes when a kept directory comes or goes, and is empty if there is none. It opens no file.
-#[must_use]
 pub fn fingerprint(instance: &Instance) -> String {
     let data = instance.data_directory();
     let target = data.is_symlink().then(|| resolve(data));
@@ -47,9 +41,6 @@ pub fn fingerprint(instance: &Instance) -> String {
 }
 
 /// The kept directories, newest first. Sizes are counted for half of the time.
-///
-/// # Errors
-/// When the disk does not answer, or the system user is unknown.
 pub fn list(instance: &Instance, deadline: Deadline) -> Result<Vec<Item>, AsOwnerError> {
     let (data, counting) = (instance.data_directory().to_owned(), deadline.at_most(deadline.remaining() / 2));
     let look = move || {
@@ -67,7 +58,7 @@ fn item(kept: Kept, counting: Deadline) -> Item {
     let bytes = size([outside.clone(), vec![kept.path.clone()]].concat(), counting);
     let readme = text_of_list(&kept.path.join(LIST)).unwrap_or_default();
     let version = kept::version_of(&kept.path);
-    Item { summary: KeptAside { name, bytes, commits: kept.commits }, readme, outside, version, kept }
+    Item { summary: KeptAside { name, bytes, commits: kept.commits, version }, readme, outside, kept }
 }
 
 fn size(mut directories: Vec<PathBuf>, deadline: Deadline) -> Option<u64> {
@@ -86,7 +77,6 @@ fn size(mut directories: Vec<PathBuf>, deadline: Deadline) -> Option<u64> {
 
 /// Why a directory must stay for now, with the cure. A rejoin that has failed protects only its own directories: it
 /// may have failed for lack of space.
-#[must_use]
 pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
     let (data, directory) = (instance.data_directory(), item.kept.directory());
     let why = match rejoining(instance) {
@@ -94,8 +84,8 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
         _ if crate::instance::restore::is_unfinished(instance) => {
             "a restore is unfinished here; accept or cancel it first"
         }
-        Ok(Rejoining::UnderWay(_)) => "a rewind or clone is running here; wait until this node streams",
-        Ok(Rejoining::Interrupted(marker) | Rejoining::Done(marker)) if has_made(&marker, &directory) => {
+        Ok(Stage::UnderWay(_)) => "a rewind or clone is running here; wait until this node streams",
+        Ok(Stage::Interrupted(marker) | Stage::Done(marker)) if has_made(&marker, &directory) => {
             "the rewind or clone that made it is unfinished; wait until this node streams, or see pgbaton abandon"
         }
         Ok(rejoining) if lacks_database(data, &rejoining) && is_newest_database(data, &directory) => {
@@ -110,11 +100,11 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
 
 /// A half rewound directory cannot be started. After an upgrade, the clone may need the space; whether another node has
 /// the database then is for the caller to find out.
-fn lacks_database(data: &Path, rejoining: &Rejoining) -> bool {
+fn lacks_database(data: &Path, rejoining: &Stage<Marker>) -> bool {
     if crate::instance::upgrade::marker::awaits_database(data) {
         return false;
     }
-    !data.join("PG_VERSION").exists() || matches!(rejoining, Rejoining::Interrupted(marker) if marker.touched)
+    !data.join("PG_VERSION").exists() || matches!(rejoining, Stage::Interrupted(marker) if marker.touched)
 }
 
 fn is_newest_database(data: &Path, directory: &Path) -> bool {
@@ -129,8 +119,7 @@ fn has_made(marker: &Marker, directory: &Path) -> bool {
 
 /// Removes a directory, with the WAL and tablespaces that were moved along with it.
 ///
-/// # Errors
-/// When that fails or takes too long; it may be partly removed then.
+/// Fails when that fails or takes too long; it may be partly removed then.
 pub fn remove(instance: &Instance, item: &Item, deadline: Deadline) -> Result<(), AsOwnerError> {
     let kept = item.kept.clone();
     as_owner::run(instance, move || kept.remove(), deadline)

@@ -194,23 +194,6 @@ struct Header {
 }
 
 impl Marker {
-    /// The marker of a rejoin that has no primary yet. `rejoin` and `keep` are the parameters `rejoin` and
-    /// `keep_aside`.
-    #[must_use]
-    pub fn new(task: Task, trouble: &Trouble, rejoin: Rejoin, node: &NodeName, keep: u32) -> Marker {
-        Marker {
-            task,
-            may_clone: rejoin == Rejoin::Clone,
-            why: trouble.to_string(),
-            node: node.to_string(),
-            keep,
-            was_empty: *trouble == Trouble::Empty,
-            apart: *trouble == Trouble::Empty,
-            spare: matches!(trouble, Trouble::TooFarBehind { .. }),
-            ..Marker::blank()
-        }
-    }
-
     /// A clone that waits, and has nothing in any other field.
     fn blank() -> Marker {
         Marker {
@@ -258,8 +241,7 @@ impl Marker {
 
     /// Reads the marker of a data directory.
     ///
-    /// # Errors
-    /// When the marker is damaged or of a newer version: the directory must not be started then.
+    /// Fails when the marker is damaged or of a newer version: the directory must not be started then.
     pub(in crate::instance) fn read(data: &Path) -> io::Result<Option<Marker>> {
         let path = marker_path(data);
         // No such file, or an impossible path.
@@ -283,19 +265,16 @@ impl Marker {
     }
 
     /// Whether the directory is still the instance that it was when this was planned.
-    #[must_use]
     pub fn is_untouched(&self) -> bool {
         Plan::from(self).work.is_untouched()
     }
 
     /// Whether this is a clone that has moved the old directory aside, or had none to move.
-    #[must_use]
     pub(super) fn is_clone_that_made_way(&self) -> bool {
         self.task == Task::Clone && (self.phase == Phase::Kept || self.was_empty)
     }
 
     /// The kept directory, if the old data is discarded and that has only the node's own files.
-    #[must_use]
     pub(super) fn own_files_of_discarded(&self, data: &Path) -> Option<&Path> {
         let prefix = beside(data, OWN_FILES);
         self.kept.as_deref().filter(|kept| kept.to_string_lossy().starts_with(&*prefix.to_string_lossy()))
@@ -303,23 +282,12 @@ impl Marker {
 
     /// The earlier rejoin that produced the directory, as long as this one has changed nothing: its server needs WAL
     /// that it may never get.
-    #[must_use]
     pub fn done_before(&self) -> Option<&Marker> {
         self.done.as_deref().filter(|_| self.is_untouched())
     }
 
-    /// The value of `done` for the marker of the next rejoin.
-    #[must_use]
-    pub fn done_for_next(&self) -> Option<Box<Marker>> {
-        match self.phase {
-            Phase::Done => Some(Box::new(Marker { done: None, ..self.clone() })),
-            _ => self.done.clone(),
-        }
-    }
-
     /// Forgets the kept directory's name if nothing is moved. The name is recorded before the move, which may have been
     /// refused, or have failed and been undone.
-    #[must_use]
     pub(super) fn without_unused_name(self, data: &Path) -> Marker {
         let home = resolve(data);
         let moving = Move { data: &home, kept: self.kept.as_deref(), outside: &self.outside.0, list: "" };
@@ -329,16 +297,12 @@ impl Marker {
 
     /// Whether the directory that a rewind has changed is still there. A clone that replaces the rewind needs it only
     /// until it has moved it aside.
-    #[must_use]
     pub fn find(&self, data: &Path) -> Found {
         find(&Plan::from(self), data)
     }
 
     /// Checks the directory before anything is written to it: an administrator may have restored a database there since
     /// the agent looked.
-    ///
-    /// # Errors
-    /// When it is missing or was replaced.
     pub(super) fn refuse_another(&self, data: &Path) -> Result<(), String> {
         match self.find(data) {
             Found::Same => Ok(()),
@@ -348,7 +312,6 @@ impl Marker {
     }
 
     /// The marker of a clone that replaces a rewind which cannot be finished. The rewind's kept directory stays.
-    #[must_use]
     pub fn clone_instead(self) -> Marker {
         let kept_before = self.kept.or(self.kept_before);
         Marker { task: Task::Clone, phase: Phase::Planned, kept: None, kept_before, crowded: false, ..self }
@@ -356,13 +319,11 @@ impl Marker {
 
     /// The instance's history and the fork of the first attempt, by which another primary is judged as the source of an
     /// interrupted rewind. `None` if an older agent wrote the marker.
-    #[must_use]
     pub fn first_fork(&self) -> Option<(History, Lsn)> {
         Some((self.own.as_ref()?.parse().ok()?, self.fork.as_ref()?.parse().ok()?))
     }
 
     /// The kept directory that holds the original instance's data, rather than an intermediate result of this rejoin.
-    #[must_use]
     pub fn first_kept(&self) -> Option<&PathBuf> {
         self.kept_before.as_ref().or(self.kept.as_ref())
     }
@@ -399,7 +360,7 @@ impl Marker {
 }
 
 /// What is in the place of the directory that a rewind has changed.
-pub(crate) fn find(plan: &Plan, data: &Path) -> Found {
+pub fn find(plan: &Plan, data: &Path) -> Found {
     if !plan.work.expects_rewound_directory() {
         return Found::Same;
     }

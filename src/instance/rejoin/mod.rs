@@ -8,14 +8,14 @@ pub mod abandon;
 pub mod basebackup;
 mod complaints;
 mod discard;
-pub(crate) mod first_copy;
+pub mod first_copy;
 pub(super) mod from_backup;
 pub mod hold;
 pub mod inventory;
 mod lost_commits;
 pub mod marker;
 pub mod own_wal;
-pub(crate) mod progress;
+pub mod progress;
 pub mod rewind;
 pub mod shape;
 pub mod source;
@@ -26,13 +26,4 @@ mod transfer;
 mod trial;
 pub mod worker;
 
-pub use marker::{Found, Marker, Phase, Task};
-pub use worker::work;
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use self::source as passfile;
-#[doc(hidden)]
-pub use super::directories::{keep_aside, lock, outside, own_files, staging};
-#[doc(hidden)]
-pub use supervisor::Rejoining;
+pub use marker::{Found, Marker};

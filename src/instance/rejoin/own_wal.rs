@@ -33,9 +33,6 @@ pub(super) fn unfinished(data: &Path) -> PathBuf {
 }
 
 /// Removes the unfinished kept directory that a killed attempt may have left.
-///
-/// # Errors
-/// When that cannot be removed.
 pub(super) fn begin(data: &Path) -> Result<(), String> {
     match tree::remove(&unfinished(data)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -47,9 +44,6 @@ pub(super) fn begin(data: &Path) -> Result<(), String> {
 
 /// Copies the written segments from this number on, unless they are kept already as they are. All of it is on disk when
 /// this returns.
-///
-/// # Errors
-/// When there is not enough free space, with the sizes, or a file cannot be copied.
 pub(in crate::instance) fn save(data: &Path, first: u64, segment_size: u64) -> Result<(), String> {
     let kept = unfinished(data);
     let wanted = wanted(data, first, segment_size).map_err(|e| format!("cannot list the WAL: {e}"))?;
@@ -61,9 +55,6 @@ pub(in crate::instance) fn save(data: &Path, first: u64, segment_size: u64) -> R
 }
 
 /// Adds the segments with these numbers to a kept directory that lacks them. All of it is on disk when this returns.
-///
-/// # Errors
-/// When there is not enough free space, with the sizes, or a file cannot be copied.
 pub(super) fn save_earlier(data: &Path, kept: &Path, numbers: Range<u64>, segment_size: u64) -> Result<(), String> {
     let mut new = wanted(data, numbers.start, segment_size).map_err(|e| format!("cannot list the WAL: {e}"))?;
     new.retain(|name| parse_segment_name(name, segment_size).is_some_and(|(_, number)| numbers.contains(&number)));
@@ -74,9 +65,6 @@ pub(super) fn save_earlier(data: &Path, kept: &Path, numbers: Range<u64>, segmen
 }
 
 /// Adds the remaining files to the kept directory, and gives it its final name.
-///
-/// # Errors
-/// When a file cannot be copied.
 pub(in crate::instance) fn finish(data: &Path, name: &Path, list: &str) -> Result<(), String> {
     let kept = unfinished(data);
     add_own_files(data, &kept, list)?;
@@ -92,9 +80,6 @@ pub(in crate::instance) fn finish(data: &Path, name: &Path, list: &str) -> Resul
 
 /// Undoes [`finish`]: the next attempt needs the same WAL, and each attempt would otherwise displace an older kept
 /// directory.
-///
-/// # Errors
-/// When it cannot be renamed, or what was added cannot be removed.
 pub(super) fn reopen(data: &Path, name: &Path) -> io::Result<()> {
     let kept = unfinished(data);
     fs::rename(name, &kept)?;
@@ -103,9 +88,6 @@ pub(super) fn reopen(data: &Path, name: &Path) -> io::Result<()> {
 }
 
 /// Restores the kept segments from before the fork, which are common WAL, that the source no longer had.
-///
-/// # Errors
-/// When one cannot be copied.
 pub(super) fn fill_in(kept: &Path, data: &Path, before: u64, segment_size: u64) -> io::Result<()> {
     let there = numbers(&data.join("pg_wal"), segment_size)?;
     for name in names(&kept.join("pg_wal"))? {
@@ -136,9 +118,6 @@ pub(super) fn remove_diverged(data: &Path, own: &History, fork: Lsn, segment_siz
 
 /// Keeps the common WAL that is not archived yet, all or nothing. Segments that are already kept for the rewind are
 /// hard-linked from there, and older ones from `pg_wal` where possible.
-///
-/// # Errors
-/// When there is not enough free space for copies, with the sizes, or a file cannot be copied.
 pub(super) fn keep_unarchived(
     data: &Path,
     kept: &Path,
@@ -181,9 +160,6 @@ pub(super) fn clear_unarchived(kept: &Path, data: &Path) -> io::Result<()> {
 }
 
 /// Gives the unarchived WAL back to the rewound instance, to be archived.
-///
-/// # Errors
-/// When a file cannot be put back.
 pub(super) fn return_unarchived(kept: &Path, data: &Path) -> Result<(), String> {
     let (place, wal) = (kept.join(UNARCHIVED), data.join("pg_wal"));
     let names = names(&place).unwrap_or_default();
@@ -195,9 +171,6 @@ pub(super) fn return_unarchived(kept: &Path, data: &Path) -> Result<(), String> 
 
 /// Removes the preallocated segments after the last one: a busy primary has as many as it writes between two
 /// checkpoints.
-///
-/// # Errors
-/// When one cannot be removed.
 pub(super) fn remove_made_in_advance(data: &Path, last: u64, segment_size: u64) -> io::Result<()> {
     let wal = data.join("pg_wal");
     for name in names(&wal)? {
@@ -211,9 +184,6 @@ pub(super) fn remove_made_in_advance(data: &Path, last: u64, segment_size: u64) 
 
 /// Renames the truncated segments that a failed or killed `restore_command` has left: `pg_rewind` does not fetch a file
 /// that exists.
-///
-/// # Errors
-/// When one cannot be renamed.
 pub(super) fn rename_short(wal: &Path, segment_size: u64) -> io::Result<()> {
     for name in names(wal)? {
         let path = wal.join(&name);

@@ -49,7 +49,7 @@ impl Drop for Recorder<'_> {
 }
 
 /// What the worker with this ticket has recorded last.
-pub(crate) fn speed(instance: &Instance, ticket: u64) -> Option<Speed> {
+pub fn speed(instance: &Instance, ticket: u64) -> Option<Speed> {
     let text = read_small(&path(instance.data_directory())).ok()?;
     let numbers: Option<Vec<u64>> = text.split_whitespace().map(|word| word.parse().ok()).collect();
     let [1, of, done, total, rate] = numbers?[..] else { return None };

@@ -24,38 +24,10 @@ use crate::types::Failure;
 /// How long to wait for a holder of the lock that is not one of our workers.
 const FOREIGN_HOLDER_WAIT: Duration = Duration::from_secs(2);
 
-/// What is known of a rejoin of this data directory.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Rejoining {
-    /// None was started, or it is over.
-    No,
-    /// The directory is to be cloned once there is a primary. No worker is running.
-    Waiting(Marker),
-    /// A worker is running.
-    UnderWay(Marker),
-    /// It was started and no worker is running: the worker failed or was killed.
-    Interrupted(Marker),
-    /// The directory is an instance again.
-    Done(Marker),
-}
-
-impl Rejoining {
-    /// Whether the instance was rewound or cloned, and has not answered since, whatever is planned for it now.
-    #[must_use]
-    pub fn is_done(&self) -> bool {
-        match self {
-            Rejoining::Done(_) => true,
-            Rejoining::UnderWay(marker) | Rejoining::Interrupted(marker) => marker.done_before().is_some(),
-            Rejoining::No | Rejoining::Waiting(_) => false,
-        }
-    }
-}
-
 /// Whether the instance is being rewound or cloned.
 ///
-/// # Errors
-/// When the marker is damaged: the directory must not be started then.
-pub fn rejoining(instance: &Instance) -> Result<Rejoining, Failure> {
+/// Fails when the marker is damaged: the directory must not be started then.
+pub fn rejoining(instance: &Instance) -> Result<Stage<Marker>, Failure> {
     let data = instance.data_directory();
     let path = layout::marker_path(data);
     let damaged = |error: io::Error| {
@@ -69,27 +41,30 @@ pub fn rejoining(instance: &Instance) -> Result<Rejoining, Failure> {
     // In this order: a worker writes the marker for the last time before it releases the lock.
     let is_at_work = lock::worker(data).is_some();
     Ok(match Marker::read(data).map_err(damaged)? {
-        None => Rejoining::No,
-        Some(marker) if is_at_work => Rejoining::UnderWay(marker),
-        Some(marker) if marker.phase == Phase::Waiting => Rejoining::Waiting(marker),
-        Some(marker) if marker.phase == Phase::Done => Rejoining::Done(marker),
-        Some(marker) => Rejoining::Interrupted(marker),
+        None => Stage::None,
+        Some(marker) if is_at_work => Stage::UnderWay(marker),
+        Some(marker) if marker.phase == Phase::Waiting => Stage::Waiting(marker),
+        Some(marker) if marker.phase == Phase::Done => Stage::Done(marker),
+        Some(marker) => Stage::Interrupted(marker),
     })
 }
 
-/// The same with the marker as a plan, for decisions.
-pub(crate) fn stage(instance: &Instance) -> Result<Stage<Plan>, Failure> {
-    Ok(match rejoining(instance)? {
-        Rejoining::No => Stage::None,
-        Rejoining::Waiting(marker) => Stage::Waiting(Plan::from(&marker)),
-        Rejoining::UnderWay(marker) => Stage::UnderWay(Plan::from(&marker)),
-        Rejoining::Interrupted(marker) => Stage::Interrupted(Plan::from(&marker)),
-        Rejoining::Done(marker) => Stage::Done(Plan::from(&marker)),
-    })
+/// [`rejoining`] with the marker as a plan, for decisions.
+pub fn stage(instance: &Instance) -> Result<Stage<Plan>, Failure> {
+    Ok(rejoining(instance)?.map(|marker| Plan::from(&marker)))
+}
+
+/// Whether the instance was rewound or cloned, and has not answered since, whatever is planned for it now.
+pub fn has_just_rejoined(instance: &Instance) -> bool {
+    match rejoining(instance) {
+        Ok(Stage::Done(_)) => true,
+        Ok(Stage::UnderWay(marker) | Stage::Interrupted(marker)) => marker.done_before().is_some(),
+        Ok(Stage::None | Stage::Waiting(_)) | Err(_) => false,
+    }
 }
 
 /// Whether the pause after the last of so many failures has passed.
-pub(crate) fn pause_is_over(instance: &Instance, failures: u32) -> bool {
+pub fn pause_is_over(instance: &Instance, failures: u32) -> bool {
     let pause = pause_after(failures);
     let written =
         std::fs::symlink_metadata(layout::marker_path(instance.data_directory())).and_then(|file| file.modified());
@@ -98,9 +73,6 @@ pub(crate) fn pause_is_over(instance: &Instance, failures: u32) -> bool {
 }
 
 /// Writes the marker: from now on the directory is not started.
-///
-/// # Errors
-/// When it cannot be written, with the cure.
 pub fn plan_rejoin(instance: &Instance, marker: Marker, deadline: Deadline) -> Result<(), Failure> {
     let data = instance.data_directory().to_owned();
     let parent = data.parent().unwrap_or(&data).display().to_string();
@@ -122,36 +94,29 @@ pub fn plan_rejoin(instance: &Instance, marker: Marker, deadline: Deadline) -> R
 }
 
 /// Forgets a rejoin that is done, or was only planned.
-///
-/// # Errors
-/// When the marker cannot be removed.
 pub fn finish_rejoin(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
     as_owner::run(instance, move || Marker::end(&data), deadline)
 }
 
 /// Whether a worker of any kind is running.
-#[must_use]
 pub fn is_at_work(instance: &Instance) -> bool {
     lock::worker(instance.data_directory()).is_some()
 }
 
 /// Starts a worker that runs `archive_command` for what is set aside.
-///
-/// # Errors
-/// When it cannot be started.
 pub fn start_archiving(instance: &Instance, resource: &str) -> Result<(), LaunchError> {
     start_worker(instance, resource, worker::ARCHIVE)
 }
 
 /// Whether somebody has put an instance in the target of a clone before any part of the copy was in place.
-pub(crate) fn is_filled(instance: &Instance, plan: &Plan) -> bool {
+pub fn is_filled(instance: &Instance, plan: &Plan) -> bool {
     plan.work.expects_empty_directory() && instance.data_directory().join("PG_VERSION").exists()
 }
 
 /// Whether somebody has replaced a directory that was to be rewound or cloned and was still unchanged. The replacement
 /// may be incomplete.
-pub(crate) fn is_replaced(instance: &Instance, plan: &Plan) -> bool {
+pub fn is_replaced(instance: &Instance, plan: &Plan) -> bool {
     if !plan.work.is_untouched() || plan.planned_for.is_none() || data_directory::is_empty(instance) {
         return false;
     }
@@ -160,37 +125,29 @@ pub(crate) fn is_replaced(instance: &Instance, plan: &Plan) -> bool {
 
 /// Removes the staging directories. No worker may be running.
 ///
-/// # Errors
-/// When they cannot be removed in time; they may be partly removed then.
+/// Fails when they cannot be removed in time; they may be partly removed then.
 pub fn remove_copies(instance: &Instance, marker: &Marker, deadline: Deadline) -> Result<(), AsOwnerError> {
     let staging = basebackup::staging_of(instance.data_directory(), marker);
     as_owner::run(instance, move || staging.remove(), deadline)
 }
 
 /// Starts the worker, which outlives this action. Of two workers the second ends at once.
-///
-/// # Errors
-/// When it cannot be started.
 pub fn start_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<(), LaunchError> {
     launch::spawn_itself(instance, resource, &["rejoin", &ticket.to_string()], &[])
 }
 
 /// Starts a worker that discards the old data instead of keeping it aside.
-pub(crate) fn start_discarding_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<(), LaunchError> {
+pub fn start_discarding_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<(), LaunchError> {
     let ticket = ticket.to_string();
     launch::spawn_itself(instance, resource, &["rejoin", &ticket], &[(worker::DISCARD, &ticket)])
 }
 
 /// The kept directories that any user's process is using, for the marker of a worker that is about to start.
-#[must_use]
 pub fn kept_and_worked_in(instance: &Instance) -> Vec<PathBuf> {
     kept::worked_in(instance.data_directory())
 }
 
 /// Issues a new ticket: workers with an older one that have not begun yet never will.
-///
-/// # Errors
-/// When the marker cannot be written.
 pub fn new_ticket(instance: &Instance, marker: &Marker, deadline: Deadline) -> Result<u64, Failure> {
     let now = u64::try_from(since_boot().as_nanos()).unwrap_or(u64::MAX);
     let ticket = now.max(marker.ticket.saturating_add(1));
@@ -199,14 +156,11 @@ pub fn new_ticket(instance: &Instance, marker: &Marker, deadline: Deadline) -> R
 
 /// Terminates the worker and the programs that it runs; their work is repeated later. A node that was only waiting for
 /// a primary stops waiting.
-///
-/// # Errors
-/// When they do not exit in time.
 pub fn end_worker(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     end_working(instance, deadline)?;
     let ended = match rejoining(instance) {
-        Ok(Rejoining::Interrupted(marker)) => new_ticket(instance, &marker, deadline).map(drop),
-        Ok(Rejoining::Waiting(_)) => finish_rejoin(instance, deadline).map_err(Failure::of),
+        Ok(Stage::Interrupted(marker)) => new_ticket(instance, &marker, deadline).map(drop),
+        Ok(Stage::Waiting(_)) => finish_rejoin(instance, deadline).map_err(Failure::of),
         _ => Ok(()),
     };
     if let Err(failure) = ended {
@@ -270,7 +224,3 @@ fn kill_holders(instance: &Instance, holders: &[i32], deadline: Deadline) {
         log::warn!("cannot terminate the worker: {error}");
     }
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::rejoin::{rejoin_is_due, was_put_back, was_replaced};

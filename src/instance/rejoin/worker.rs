@@ -30,18 +30,11 @@ const SERVER_ENDS: Duration = Duration::from_secs(120);
 pub(super) const ARCHIVE: u64 = 0;
 
 /// The variable that has the worker's own ticket if it is to discard the old data.
-pub(crate) const DISCARD: &str = "PGBATON_DISCARD";
+pub const DISCARD: &str = "PGBATON_DISCARD";
 
 /// Makes one attempt at the rejoin in the marker, if the ticket matches. The agent decides whether there is another.
-///
-/// # Errors
-/// When the attempt fails; the marker has the reason too.
-pub fn work(parameters: &Parameters, resource: &str, ticket: u64) -> Result<(), Failure> {
-    work_with(parameters, resource, ticket, Disposal::KeepAside)
-}
-
-/// [`work`], with what an administrator wishes for the old data.
-pub(crate) fn work_with(parameters: &Parameters, resource: &str, ticket: u64, wish: Disposal) -> Result<(), Failure> {
+/// The marker gets the reason of a failure too.
+pub fn work(parameters: &Parameters, resource: &str, ticket: u64, wish: Disposal) -> Result<(), Failure> {
     let instance = Instance::new(parameters, resource);
     instance.remarks.pass_to(|remark| log::warn!("{remark}"));
     let data = instance.data_directory();

@@ -23,7 +23,7 @@ use crate::sys::now;
 use crate::types::Failure;
 
 /// A backup that waits for its place.
-pub(crate) struct Fetched {
+pub struct Fetched {
     /// The name of its staging directories.
     pub(super) name: String,
     pub(super) copy: PathBuf,
@@ -32,13 +32,13 @@ pub(crate) struct Fetched {
 
 /// Whether there is old data that a failing command must not put out of service. Not with tablespaces: Barman, for one,
 /// would overwrite one that the command does not map.
-pub(crate) fn is_possible(instance: &Instance) -> bool {
+pub fn is_possible(instance: &Instance) -> bool {
     let home = resolve(instance.data_directory());
     !is_unfinished(instance) && layout::is_in_use(&home) && layout::entries(&home.join("pg_tblspc")).is_empty()
 }
 
 /// Runs the command, and calls `begun` once, as soon as that has written something.
-pub(crate) fn fetch(
+pub fn fetch(
     instance: &Instance,
     wish: &Wish,
     command: &str,
@@ -69,7 +69,7 @@ pub(crate) fn fetch(
 }
 
 /// Removes what was fetched and has not been put in place.
-pub(crate) fn remove_leftovers(instance: &Instance) -> Result<(), Failure> {
+pub fn remove_leftovers(instance: &Instance) -> Result<(), Failure> {
     on_disk(instance, |data| {
         let home = resolve(data);
         let _lock = match lock(&directory(&home)) {

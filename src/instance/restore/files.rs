@@ -44,24 +44,24 @@ pub(super) enum Phase {
 
 /// What was asked for. Another wish takes a new copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Wish {
-    pub(crate) target: Target,
-    pub(crate) timeline: Option<u32>,
+pub struct Wish {
+    pub target: Target,
+    pub timeline: Option<u32>,
     /// The highest timeline that the cluster has used.
-    pub(crate) used: u32,
+    pub used: u32,
     /// The hash of the command.
-    pub(crate) command: u64,
+    pub command: u64,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct State {
+pub struct State {
     version: u32,
-    pub(crate) wish: Wish,
+    pub wish: Wish,
     pub(super) phase: Phase,
     /// The record that the cluster gets. The restore is accepted once the cluster has it.
-    pub(crate) record: Option<String>,
+    pub record: Option<String>,
     /// The old directory's new name; `None` if it was empty.
-    pub(crate) kept: Option<PathBuf>,
+    pub kept: Option<PathBuf>,
     /// The external directories of the old instance, and of the backup.
     moved: Places,
     outside: Places,
@@ -106,7 +106,7 @@ impl State {
         state.map(|state| Some(State { data: data.to_owned(), ..state })).ok_or(io::Error::other(why))
     }
 
-    pub(crate) fn has_reached_target(&self) -> bool {
+    pub fn has_reached_target(&self) -> bool {
         self.phase == Phase::Reached
     }
 
@@ -257,7 +257,7 @@ impl State {
 }
 
 /// Whether a restore is neither accepted nor cancelled here. The agent starts no server then.
-pub(crate) fn is_unfinished(instance: &Instance) -> bool {
+pub fn is_unfinished(instance: &Instance) -> bool {
     is_there(&path(instance.data_directory()))
 }
 

@@ -1,7 +1,7 @@
 //! This node's part of `pgbaton restore`. The old directories are kept aside as for a clone, and a backup is recovered
 //! in their place, since backup programs deliver WAL only to the directory that they know.
 
-pub(crate) mod ahead;
+pub mod ahead;
 mod files;
 mod reporter;
 mod server;
@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use ahead::Fetched;
 use files::{Phase, on_disk};
-pub(crate) use files::{State, Wish, is_unfinished};
+pub use files::{State, Wish, is_unfinished};
 use reporter::Reporter;
-pub(crate) use server::Recovered;
+pub use server::Recovered;
 use server::{Server, soon};
 
 use crate::instance::Instance;
@@ -23,19 +23,20 @@ use crate::instance::directories::paths::{is_there, resolve};
 use crate::instance::directories::{obstacles, outside, restored, tablespaces, tree};
 use crate::instance::files::{control, data_directory, layout, promise, settings, signal_file, volume};
 use crate::instance::process::{processes, shell};
-use crate::instance::rejoin::supervisor::{Rejoining, rejoining, start_archiving};
+use crate::instance::rejoin::supervisor::{rejoining, start_archiving};
 use crate::instance::rejoin::{from_backup, source};
 use crate::instance::server::connect;
+use crate::policy::rejoin::marker::Stage;
 use crate::policy::restore::{Target, backup_time, expanded, unusable};
 use crate::sys::{Deadline, Pace, interruptions, now};
 use crate::types::{Conninfo, Failure, Lsn, NodeName, Record, Timeline};
 
-pub(crate) fn state(instance: &Instance) -> Result<Option<State>, Failure> {
+pub fn state(instance: &Instance) -> Result<Option<State>, Failure> {
     on_disk(instance, |data| State::read(data)?.map(|state| state.refuse_another().map(|()| state)).transpose())
 }
 
 /// Checks what can be known while the cluster runs.
-pub(crate) fn check(instance: &Instance, target: &Target, command: &str) -> Result<(), Failure> {
+pub fn check(instance: &Instance, target: &Target, command: &str) -> Result<(), Failure> {
     server::refuse_malformed(instance, target)?;
     let has_tablespaces = !layout::entries(&instance.data_directory().join("pg_tblspc")).is_empty();
     if let Some(why) =
@@ -53,23 +54,23 @@ pub(crate) fn check(instance: &Instance, target: &Target, command: &str) -> Resu
 }
 
 /// Where the running server has ended its recovery.
-pub(crate) fn end_of_recovery(instance: &Instance) -> Option<Lsn> {
+pub fn end_of_recovery(instance: &Instance) -> Option<Lsn> {
     connect::connect(instance, soon()).ok()?.value("select pg_last_wal_replay_lsn()::text", soon()).ok()??.parse().ok()
 }
 
 /// The server's setting `timezone`, if its configuration can be read.
-pub(crate) fn time_zone(instance: &Instance) -> Option<String> {
+pub fn time_zone(instance: &Instance) -> Option<String> {
     settings::read_one(instance, "timezone", soon())
 }
 
 /// Whether `restore_command` delivers this file. `None` if there is no instance to run it in.
-pub(crate) fn can_fetch(instance: &Instance, name: &str) -> Option<bool> {
+pub fn can_fetch(instance: &Instance, name: &str) -> Option<bool> {
     let owner = instance.owner().ok().filter(|_| data_directory::missing(instance).is_none())?;
     Some(archive::probe(instance, &owner, name, Duration::from_secs(60)))
 }
 
 /// Whether this node or the archive knows how a timeline came about.
-pub(crate) fn knows_timeline(instance: &Instance, timeline: Timeline) -> bool {
+pub fn knows_timeline(instance: &Instance, timeline: Timeline) -> bool {
     let name = timeline.history_file();
     timeline == Timeline(1)
         || is_there(&instance.data_directory().join("pg_wal").join(&name))
@@ -78,7 +79,7 @@ pub(crate) fn knows_timeline(instance: &Instance, timeline: Timeline) -> bool {
 
 /// Archives the start of an accepted timeline, and returns whether that is done. The promoted server would do it up to
 /// a minute late, and until then a clone from a backup would follow the timeline that was given up.
-pub(crate) fn archive_new_timeline(instance: &Instance, resource: &str) -> bool {
+pub fn archive_new_timeline(instance: &Instance, resource: &str) -> bool {
     if settings::read_one(instance, "archive_mode", soon()).as_deref() != Some("on") {
         return true;
     }
@@ -93,7 +94,7 @@ pub(crate) fn archive_new_timeline(instance: &Instance, resource: &str) -> bool 
 
 fn refuse_rejoin(instance: &Instance) -> Result<(), Failure> {
     match rejoining(instance)? {
-        Rejoining::No | Rejoining::Waiting(_) => Ok(()),
+        Stage::None | Stage::Waiting(_) => Ok(()),
         _ => Err(Failure::generic("a rewind or clone is unfinished here; use another node, or pgbaton abandon")),
     }
 }
@@ -129,26 +130,26 @@ fn await_lock(instance: &Instance, say: &dyn Fn(&str)) -> Result<Lock, Failure> 
 }
 
 /// What a restore is made from.
-pub(crate) struct Sources<'a> {
+pub struct Sources<'a> {
     /// The administrator's command, with its placeholders.
-    pub(crate) command: &'a str,
+    pub command: &'a str,
     /// What that has fetched already.
-    pub(crate) fetched: Option<Fetched>,
+    pub fetched: Option<Fetched>,
     /// The cluster's record of its last primary.
-    pub(crate) record: Option<&'a Record>,
+    pub record: Option<&'a Record>,
 }
 
 /// A restore, while this process alone works on it.
-pub(crate) struct Restore<'a> {
+pub struct Restore<'a> {
     instance: &'a Instance,
     lock: Lock,
     say: &'a dyn Fn(&str),
-    pub(crate) state: State,
+    pub state: State,
 }
 
 impl<'a> Restore<'a> {
     /// Takes up the unfinished restore, or begins one for `wish`. Pacemaker has stopped the instance.
-    pub(crate) fn open(instance: &'a Instance, wish: Option<&Wish>, say: &'a dyn Fn(&str)) -> Result<Self, Failure> {
+    pub fn open(instance: &'a Instance, wish: Option<&Wish>, say: &'a dyn Fn(&str)) -> Result<Self, Failure> {
         let lock = await_lock(instance, say)?;
         let state = match (state(instance)?, wish.cloned()) {
             (Some(state), _) => state,
@@ -176,12 +177,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Goes on until the server runs with the data of the target, or the archive has ended before that.
-    pub(crate) fn reach(
-        &mut self,
-        wish: Wish,
-        mut sources: Sources<'_>,
-        node: &NodeName,
-    ) -> Result<Recovered, Failure> {
+    pub fn reach(&mut self, wish: Wish, mut sources: Sources<'_>, node: &NodeName) -> Result<Recovered, Failure> {
         self.take_up(wish)?;
         if self.state.phase == Phase::Moving {
             self.change(State::move_aside)?;
@@ -275,7 +271,7 @@ impl<'a> Restore<'a> {
 
     /// Stops the server, and returns the record for it if it is beyond the timeline `used`.
     /// It can still be cancelled.
-    pub(crate) fn close(&mut self, used: Timeline, node: &NodeName) -> Result<Record, Failure> {
+    pub fn close(&mut self, used: Timeline, node: &NodeName) -> Result<Record, Failure> {
         if !self.state.has_reached_target() {
             return Err(Failure::generic("the restore has not reached its target"));
         }
@@ -292,7 +288,7 @@ impl<'a> Restore<'a> {
     }
 
     /// Hands the instance to the agent, once the cluster has its record.
-    pub(crate) fn finish(mut self, record: &Record) -> Result<(), Failure> {
+    pub fn finish(mut self, record: &Record) -> Result<(), Failure> {
         let instance = self.instance;
         signal_file::write_standby_signal(instance, soon()).map_err(Failure::of)?;
         promise::promise_own_timeline(instance, record.history.last().timeline, soon())
@@ -303,7 +299,7 @@ impl<'a> Restore<'a> {
         self.change(|state| state.end())
     }
 
-    pub(crate) fn cancel(mut self) -> Result<(), Failure> {
+    pub fn cancel(mut self) -> Result<(), Failure> {
         if let Some(kept) = self
             .state
             .kept

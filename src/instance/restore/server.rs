@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use jiff::tz::TimeZone;
+
 use super::files::{State as RestoreState, Wish};
 use crate::instance::archive;
 use crate::instance::directories::lock::Lock;
@@ -48,7 +50,7 @@ pub(super) fn stop(instance: &Instance) -> Result<(), Failure> {
 
 /// Where a recovery has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Recovered {
+pub enum Recovered {
     ToTarget,
     /// At the end of the archive, before the target. Recovery can go on from there.
     Short {
@@ -109,10 +111,11 @@ impl Server<'_> {
         if is_on_history(&History::of_file(timeline, &text).ok()?, start_of(&label)?) {
             return None;
         }
-        // The label has only the abbreviation of its zone, and date(1) knows few of those.
+        // The label has only the abbreviation of its zone, and many zones share one.
         let (began, _) = in_label(&label, "START TIME")?.rsplit_once(' ')?;
         let zone = settings::read_one(self.instance, "log_timezone", soon());
-        Some(calendar::read(began, zone.as_deref())?.text)
+        let zone = zone.map_or_else(|| Some(TimeZone::system()), |name| calendar::zone(&name))?;
+        Some(calendar::ZonedTime::new(calendar::when(began.parse().ok()?, &zone)?, zone)?.text)
     }
 
     /// Ends the recovery at the target, on an unused timeline.

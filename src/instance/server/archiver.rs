@@ -8,7 +8,7 @@ use crate::sys::Deadline;
 use crate::types::Lsn;
 
 /// `archive_mode`, and the bytes of a segment.
-pub(crate) fn setup(session: &Session, deadline: Deadline) -> Result<(ArchiveMode, u64), SqlError> {
+pub fn setup(session: &Session, deadline: Deadline) -> Result<(ArchiveMode, u64), SqlError> {
     let sql = "select current_setting('archive_mode') as mode, \
                pg_size_bytes(current_setting('wal_segment_size')) as segment";
     let row = session.row(sql, deadline)?;
@@ -23,7 +23,7 @@ pub(crate) fn setup(session: &Session, deadline: Deadline) -> Result<(ArchiveMod
 
 /// `pg_stat_archiver`, which every role may read.
 #[derive(Clone, Debug)]
-pub(crate) struct Statistics {
+pub struct Statistics {
     pub is_standby: bool,
     /// How far the server has flushed or replayed its WAL.
     pub end_of_wal: Lsn,
@@ -35,12 +35,12 @@ pub(crate) struct Statistics {
 
 impl Statistics {
     /// The file of the last attempt, if that has failed.
-    pub(crate) fn failing(&self) -> Option<&str> {
+    pub fn failing(&self) -> Option<&str> {
         self.last_failed.as_deref().filter(|_| self.has_failed_last)
     }
 }
 
-pub(crate) fn statistics(session: &Session, deadline: Deadline) -> Result<Statistics, SqlError> {
+pub fn statistics(session: &Session, deadline: Deadline) -> Result<Statistics, SqlError> {
     let sql = "select is_standby, case when is_standby then pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end \
                as end_of_wal, failed_count, last_archived_wal, last_failed_wal, \
                last_failed_time > coalesce(last_archived_time, '-infinity') as has_failed_last \
@@ -60,20 +60,16 @@ pub(crate) fn statistics(session: &Session, deadline: Deadline) -> Result<Statis
 }
 
 /// How far a primary has flushed its WAL. Each segment before that has its status file (`XLogWrite` in xlog.c).
-pub(crate) fn flushed(session: &Session, deadline: Deadline) -> Result<Lsn, SqlError> {
+pub fn flushed(session: &Session, deadline: Deadline) -> Result<Lsn, SqlError> {
     let end = session.value("select pg_current_wal_flush_lsn()", deadline)?.and_then(|end| end.parse().ok());
     end.ok_or_else(|| SqlError::Broken("the server did not report the end of its WAL".to_owned()))
 }
 
 /// A switch does nothing in a segment that is empty, so a message is written first.
-pub(crate) fn complete_segment(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
+pub fn complete_segment(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
     if session.is_true("select has_function_privilege('pg_switch_wal()', 'execute')", deadline)? {
         session.query("select pg_logical_emit_message(false, 'pgbaton', ''), pg_switch_wal()", deadline).map(drop)
     } else {
         super::standbys::leave_segment_of(session, flushed(session, deadline)?, deadline)
     }
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::archive::{Archiving, mode, status};

@@ -9,7 +9,7 @@ use super::session::Session;
 use crate::sys::Deadline;
 
 /// The addresses of the clients that have been connected for this long. `None` if the server does not tell.
-pub(crate) fn older_than(session: &Session, age: Duration, deadline: Deadline) -> Option<BTreeSet<SocketAddr>> {
+pub fn older_than(session: &Session, age: Duration, deadline: Deadline) -> Option<BTreeSet<SocketAddr>> {
     session.is_true("select pg_has_role('pg_read_all_stats', 'usage')", deadline).ok().filter(|may| *may)?;
     // The clock may have been set back since a login.
     let sql = format!(

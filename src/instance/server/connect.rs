@@ -19,9 +19,6 @@ use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::Role;
 
 /// Connects to this instance's server.
-///
-/// # Errors
-/// When there is no connection at the deadline.
 pub fn connect(instance: &Instance, deadline: Deadline) -> Result<Session, SqlError> {
     connect_by(instance, pidfile::read(instance).as_ref(), &instance.parameters.pgdatabase, deadline)
         .map(|(session, _)| session)

@@ -18,9 +18,6 @@ const ORIGINALS: &str =
 
 /// Sets `synchronized_standby_slots`. While the list `is_kept` by the agent, a setting beside it says so. That mark is
 /// set first and removed last, so an interrupted change is always completed.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn wait_for(
     session: &Session,
     slots: &BTreeSet<String>,
@@ -42,18 +39,12 @@ pub fn wait_for(
 
 /// The failover slots of a standby that are no copies. While the primary has one of the same name, the standby copies
 /// no slot at all (`synchronize_one_slot` in slotsync.c).
-///
-/// # Errors
-/// When the server does not answer.
 pub fn originals(session: &Session, deadline: Deadline) -> Result<Vec<String>, SqlError> {
     let rows = session.query(&format!("select slot_name {ORIGINALS}"), deadline)?;
     Ok(rows.iter().filter_map(|row| row.get("slot_name")).collect())
 }
 
 /// Drops one of the [`originals`]. The name of a slot needs no quoting.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn drop_original(session: &Session, name: &str, deadline: Deadline) -> Result<(), SqlError> {
     let sql = format!("select pg_drop_replication_slot(slot_name) {ORIGINALS} and slot_name = '{name}'");
     session.query(&sql, deadline).map(drop)
@@ -61,13 +52,13 @@ pub fn drop_original(session: &Session, name: &str, deadline: Deadline) -> Resul
 
 /// A new copy is usable only once the primary's slot has passed the point where the copy began. A slot advances at
 /// records of the running transactions (`SnapBuildProcessRunningXacts` in snapbuild.c), and an idle server writes none.
-pub(crate) fn let_slots_advance(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
+pub fn let_slots_advance(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
     let sql =
         "select pg_log_standby_snapshot() where exists (select from pg_replication_slots where failover and active)";
     session.query(sql, deadline).map(drop)
 }
 
 /// Whether the agent's role may do what [`wait_for`] does.
-pub(crate) fn may_set_list(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
+pub fn may_set_list(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     session.may_alter_system(&["synchronized_standby_slots", "pgbaton.failover_slots"], deadline)
 }

@@ -9,7 +9,7 @@ use crate::sys::Deadline;
 
 /// One line for each slot, for [`slot`]. A slot that a standby copies from its primary, from version 17 on, is never
 /// active. `max_slot_wal_keep_size` exists from version 13 on, and `least` passes over null.
-pub(crate) const SLOT_USE: &str = "select concat_ws(' ', slot_name, active, \
+pub const SLOT_USE: &str = "select concat_ws(' ', slot_name, active, \
      greatest(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - restart_lsn, 0), \
      greatest((pg_control_checkpoint()).redo_lsn - restart_lsn, 0), least(pg_size_bytes(current_setting('max_wal_size')), \
      pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) / 2), \
@@ -45,7 +45,7 @@ const OF_COLLATIONS: &str = "select datcollate as locale, pg_collation_actual_ve
      and lower(replace(collcollate, '-', '')) = lower(replace(datcollate, '-', '')) group by 1";
 
 #[derive(Clone, Debug)]
-pub(crate) struct Configured {
+pub struct Configured {
     pub version: u32,
     pub segment: u64,
     pub slot_bound: Option<u64>,
@@ -59,7 +59,7 @@ pub(crate) struct Configured {
     pub reloaded_ms: u64,
 }
 
-pub(crate) fn configured(session: &Session, deadline: Deadline) -> Result<Configured, SqlError> {
+pub fn configured(session: &Session, deadline: Deadline) -> Result<Configured, SqlError> {
     let read = |row: Row| {
         Some(Configured {
             version: row.get::<u32>("version")? / 10_000,
@@ -78,22 +78,22 @@ pub(crate) fn configured(session: &Session, deadline: Deadline) -> Result<Config
 
 /// What `pg_stat_archiver` tells.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Attempts {
+pub struct Attempts {
     pub has_failed: bool,
     pub has_progressed: bool,
 }
 
-pub(crate) fn attempts(session: &Session, deadline: Deadline) -> Result<Attempts, SqlError> {
+pub fn attempts(session: &Session, deadline: Deadline) -> Result<Attempts, SqlError> {
     let Some(row) = session.row(ARCHIVER, deadline)? else { return Ok(Attempts::default()) };
     Ok(Attempts { has_failed: row.is_true("has_failed"), has_progressed: row.is_true("has_progressed") })
 }
 
-pub(crate) fn slots(session: &Session, deadline: Deadline) -> Result<Vec<SlotUse>, SqlError> {
+pub fn slots(session: &Session, deadline: Deadline) -> Result<Vec<SlotUse>, SqlError> {
     Ok(session.query(SLOT_USE, deadline)?.iter().filter_map(|row| slot(row.text("slot_use")?)).collect())
 }
 
 /// Reads a value of [`SLOT_USE`].
-pub(crate) fn slot(line: &str) -> Option<SlotUse> {
+pub fn slot(line: &str) -> Option<SlotUse> {
     let [name, active, retained, before_checkpoint, tolerated, age, freeze_age] =
         line.split(' ').collect::<Vec<_>>()[..]
     else {
@@ -110,7 +110,7 @@ pub(crate) fn slot(line: &str) -> Option<SlotUse> {
 }
 
 /// `None` if the role's password has no end.
-pub(crate) fn password(session: &Session, role: &str, deadline: Deadline) -> Result<Option<Password>, SqlError> {
+pub fn password(session: &Session, role: &str, deadline: Deadline) -> Result<Option<Password>, SqlError> {
     let sql = format!(
         "select extract(epoch from greatest(rolvaliduntil, 'epoch'))::bigint from pg_roles \
          where rolname = {} and rolvaliduntil < 'infinity'",
@@ -121,19 +121,19 @@ pub(crate) fn password(session: &Session, role: &str, deadline: Deadline) -> Res
 }
 
 /// Gives each `locale` of a database with its `version`, on a server of this major version.
-pub(crate) fn collations_sql(version: u32) -> &'static str {
+pub fn collations_sql(version: u32) -> &'static str {
     if version >= 15 { OF_DATABASES } else { OF_COLLATIONS }
 }
 
 /// On a primary from version 15 on, the first database that has recorded another collation version than it gets now.
-pub(crate) fn changed_collation(session: &Session, deadline: Deadline) -> Result<Option<String>, SqlError> {
+pub fn changed_collation(session: &Session, deadline: Deadline) -> Result<Option<String>, SqlError> {
     let sql = "select datname from pg_database where not pg_is_in_recovery() \
          and datcollversion <> pg_database_collation_actual_version(oid) order by 1 limit 1";
     session.value(sql, deadline)
 }
 
 /// The locale `C` has no version, and is left out.
-pub(crate) fn collations(session: &Session, version: u32, deadline: Deadline) -> Result<Collations, SqlError> {
+pub fn collations(session: &Session, version: u32, deadline: Deadline) -> Result<Collations, SqlError> {
     match session.query(collations_sql(version), deadline) {
         Ok(rows) => Ok(rows.iter().filter_map(|row| row.get("locale").zip(row.get("version"))).collect()),
         // A locale that this node lacks must not hide the other warnings.

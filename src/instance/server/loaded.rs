@@ -16,18 +16,12 @@ use crate::types::hba::{Clients, Rule};
 use crate::types::{SharedSettings, given_settings};
 
 /// The digest of the agent's file as the server has read it; `None` if it has read none.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn digest(session: &Session, deadline: Deadline) -> Result<Option<u64>, SqlError> {
     let mark = session.value(&format!("select current_setting('{MARK}', true)"), deadline)?;
     Ok(mark.and_then(|mark| mark.parse().ok()))
 }
 
 /// `server_version`, the [`SIZES`], the shared settings, and all that wait for a restart.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn settings(session: &Session, shared: &SharedSettings, deadline: Deadline) -> Result<Vec<Loaded>, SqlError> {
     let names: Vec<_> = shared.values().keys().map(String::as_str).chain(SIZES).collect();
     let sql = format!(
@@ -39,7 +33,7 @@ pub fn settings(session: &Session, shared: &SharedSettings, deadline: Deadline) 
 }
 
 /// Makes the settings that only this start had on its command line count like those of a file.
-pub(crate) fn forget_dropped_options(instance: &Instance, loaded: &mut [Loaded]) {
+pub fn forget_dropped_options(instance: &Instance, loaded: &mut [Loaded]) {
     let given = given_settings(&processes::arguments(instance).unwrap_or_default());
     let start_opts = given_settings(&settings::split_words(&instance.parameters.start_opts).unwrap_or_default());
     let dropped = dropped_at_restart(&given, &start_opts);
@@ -50,7 +44,6 @@ pub(crate) fn forget_dropped_options(instance: &Instance, loaded: &mut [Loaded])
 
 /// The number of a wrong line in `pg_hba.conf` with the reason, if the role may see it. A reload passes over such a file,
 /// but a start fails.
-#[must_use]
 pub fn mistake_in_hba(session: &Session, deadline: Deadline) -> Option<String> {
     // The view also has warnings, for lines that were understood.
     let sql = "select line_number || ': ' || error from pg_hba_file_rules where error is not null and type is null";
@@ -58,7 +51,7 @@ pub fn mistake_in_hba(session: &Session, deadline: Deadline) -> Option<String> {
 }
 
 /// A digest of what the configuration files say now about these settings, and of their mistakes, if the role may see that.
-pub(crate) fn digest_of_files(session: &Session, names: &[&str], deadline: Deadline) -> Option<String> {
+pub fn digest_of_files(session: &Session, names: &[&str], deadline: Deadline) -> Option<String> {
     let rights = "select has_table_privilege('pg_file_settings', 'select') as may_read, \
                   current_setting('is_superuser') = 'on' as is_superuser";
     let rights = session.row(rights, deadline).ok()??;
@@ -77,7 +70,7 @@ pub(crate) fn digest_of_files(session: &Session, names: &[&str], deadline: Deadl
 }
 
 /// The rules of `pg_hba.conf` and of the files that it names, if the role may see them.
-pub(crate) fn hba_rules(session: &Session, deadline: Deadline) -> Option<Vec<Rule>> {
+pub fn hba_rules(session: &Session, deadline: Deadline) -> Option<Vec<Rule>> {
     let sql = "select line_number, type, array_to_string(database, chr(10)) as databases, \
                array_to_string(user_name, chr(10)) as users, address, netmask, auth_method from pg_hba_file_rules";
     let rule = |row: &Row| {
@@ -90,7 +83,7 @@ pub(crate) fn hba_rules(session: &Session, deadline: Deadline) -> Option<Vec<Rul
 }
 
 /// The name and address of each WAL receiver that the present rules have admitted, as far as the role may see them.
-pub(crate) fn receiver_addresses(session: &Session, deadline: Deadline) -> Vec<(String, String)> {
+pub fn receiver_addresses(session: &Session, deadline: Deadline) -> Vec<(String, String)> {
     let rows = session.query("select application_name, host(client_addr) from pg_stat_replication", deadline);
     rows.iter().flatten().filter_map(|row| row.get("application_name").zip(row.get("host"))).collect()
 }
@@ -111,14 +104,12 @@ fn loaded(row: &Row) -> Option<Loaded> {
 }
 
 /// The settings that would be too low if the server were started as configured.
-#[must_use]
 pub fn configured_lower(instance: &Instance, deadline: Deadline) -> Vec<Lower> {
     lower_than_primary(instance, settings::read(instance, &SIZES, deadline).unwrap_or_default(), deadline)
 }
 
 /// The settings for which the running standby has paused its replay. The files and the command line are read if the
 /// server accepts no connections.
-#[must_use]
 pub fn pausing(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> Vec<Lower> {
     let own = match session {
         Some(session) if !is_replay_paused(session, deadline) => return Vec::new(),

@@ -16,7 +16,7 @@ use postgres::{Client, Config, NoTls};
 use super::error::SqlError;
 use crate::instance::Instance;
 use crate::instance::files::{as_owner, pidfile};
-use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning_by_origin, password};
+use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning, password};
 use crate::sys::Deadline;
 
 /// The name of the password file in the owner's home, where `psql` looks for it, too. Pacemaker sets no PGPASSFILE.
@@ -138,7 +138,7 @@ impl Login {
     pub(super) fn classify(&self, error: &postgres::Error) -> SqlError {
         if let Some(server) = error.as_db_error() {
             let text = server.message().to_owned();
-            return match error_meaning_by_origin(server.code().code(), server.file()) {
+            return match error_meaning(server.code().code(), server.file()) {
                 ErrorMeaning::NotNow => SqlError::NotNow(text),
                 ErrorMeaning::LoginRefused => SqlError::Refused(text),
                 ErrorMeaning::Failing => SqlError::Failing(text),
@@ -239,7 +239,7 @@ fn ask_first_reply(host: &str, port: u16, user: &str, database: &str, bound: Dur
 
 /// Whether the postmaster answers a connection with the error of a failed fork. It sends that unasked, and a backend that
 /// is sent nothing exits without a word.
-pub(crate) fn cannot_fork(instance: &Instance) -> bool {
+pub fn cannot_fork(instance: &Instance) -> bool {
     let Some(file) = pidfile::read(instance) else { return false };
     let Some((directory, port)) = file.socket_directory.zip(file.port) else { return false };
     let listen = move || {

@@ -30,7 +30,6 @@ impl Observation {
 }
 
 /// Looks at the instance. A server that is alive has until `deadline` to answer.
-#[must_use]
 pub fn observe(instance: &Instance, deadline: Deadline) -> Observation {
     let processes = processes::of(instance);
     let file = read(instance);

@@ -13,7 +13,7 @@ const OTHER_COLLATION: &str = "select exists (select from (select min(oid) as oi
      where not datistemplate and datcollversion is not null group by datlocprovider, datcollate, datcollversion) db \
      where datcollversion <> pg_database_collation_actual_version(oid))";
 
-pub(crate) fn unfit(session: &Session, major: u32, deadline: Deadline) -> Result<Option<Unfit>, SqlError> {
+pub fn unfit(session: &Session, major: u32, deadline: Deadline) -> Result<Option<Unfit>, SqlError> {
     match session.row(REPLAY, deadline)? {
         Some(row) if row.is_true("is_delayed") => Ok(Some(Unfit::Delayed)),
         Some(row) if row.is_true("is_paused") => Ok(Some(Unfit::Paused)),
@@ -21,6 +21,6 @@ pub(crate) fn unfit(session: &Session, major: u32, deadline: Deadline) -> Result
     }
 }
 
-pub(crate) fn has_other_collation(session: &Session, major: u32, deadline: Deadline) -> Result<bool, SqlError> {
+pub fn has_other_collation(session: &Session, major: u32, deadline: Deadline) -> Result<bool, SqlError> {
     Ok(major >= 15 && session.is_true(OTHER_COLLATION, deadline)?)
 }

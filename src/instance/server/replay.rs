@@ -16,7 +16,6 @@ use crate::sys::Deadline;
 
 /// The recovery target at which a promotion would stop the running server. Only a server that the agent did not start
 /// can have one. The files are read if the server accepts no connections.
-#[must_use]
 pub fn target_in_effect(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> Option<String> {
     if arguments(instance).is_some_and(|arguments| is_without_targets(&arguments)) {
         return None;
@@ -27,7 +26,6 @@ pub fn target_in_effect(instance: &Instance, session: Option<&Session>, deadline
 
 /// Whether the startup process makes progress before the deadline. A deliberately delayed replay does not count, since
 /// a promotion ends the delay.
-#[must_use]
 pub fn is_replaying(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> bool {
     const DELAY: &str = "recovery_min_apply_delay";
     let delay = session.map(|session| session.settings(&[DELAY], deadline));
@@ -42,14 +40,14 @@ pub fn is_replaying(instance: &Instance, session: Option<&Session>, deadline: De
 
 /// What the startup process is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Startup {
+pub enum Startup {
     Replays,
     WaitsForWal,
     Held(Hold),
 }
 
 /// Asks for the startup process's wait event. A role without `pg_monitor` sees none.
-pub(crate) fn startup(session: &Session, deadline: Deadline) -> Result<Startup, SqlError> {
+pub fn startup(session: &Session, deadline: Deadline) -> Result<Startup, SqlError> {
     const SQL: &str = "select wait_event, wait_event_type in ('Lock', 'BufferPin') or wait_event like 'RecoveryConflict%' \
          or wait_event = 'BufferCleanup' as conflicts from pg_stat_get_activity(null) where backend_type = 'startup'";
     let row = session.row(SQL, deadline)?;
@@ -64,9 +62,6 @@ pub(crate) fn startup(session: &Session, deadline: Deadline) -> Result<Startup, 
 }
 
 /// Resumes a paused replay, which would keep the standby from requesting WAL.
-///
-/// # Errors
-/// When the role may not.
 pub fn resume(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
     session.query("select pg_wal_replay_resume()", deadline).map(drop)
 }
@@ -76,16 +71,12 @@ pub fn resume(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
 ///
 /// WAL that would take rows or a lock away from a query is held back for `max_standby_streaming_delay`: 30 s, or as
 /// long as the query runs. A promotion request does not change that (`GetStandbyLimitTime` in standby.c).
-#[must_use]
 pub fn replay_waits_for_clients(instance: &Instance) -> bool {
     progress::titled(instance, &["startup"]).into_iter().any(|pid| title(pid).ends_with(" waiting"))
 }
 
 /// If replay waits for a client, terminates all clients but this session and returns their number. PostgreSQL names the
 /// blocking client only for some conflicts.
-///
-/// # Errors
-/// When the session does not answer.
 pub fn terminate_blocking_clients(
     instance: &Instance,
     session: Option<&Session>,

@@ -129,9 +129,6 @@ fn refusal_in_first_reply(instance: &Instance, login: &Login) -> Option<SqlError
 
 impl Session {
     /// Runs one query.
-    ///
-    /// # Errors
-    /// When the server refuses it, or has not answered at the deadline.
     pub(in crate::instance) fn query(&self, sql: &str, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
         let closed = |_| SqlError::Broken("the connection is closed".to_owned());
         let timing = Timing::begin(|| format!("query {sql:?}"));
@@ -160,9 +157,6 @@ impl Session {
 
     /// The named settings of the running server, as far as the role may see them. The names are the agent's own
     /// constants and need no quoting.
-    ///
-    /// # Errors
-    /// When the server does not answer.
     pub fn settings(&self, names: &[&'static str], deadline: Deadline) -> Result<Settings, SqlError> {
         let sql = format!("select name, setting from pg_settings where name in ('{}')", names.join("', '"));
         let pair = |row: &Row| Some((row.get("name")?, row.get("setting")?));
@@ -188,17 +182,11 @@ impl Session {
     }
 
     /// Asks for a checkpoint and waits for it.
-    ///
-    /// # Errors
-    /// When the role may not, or it is not done at the deadline.
     pub fn checkpoint(&self, deadline: Deadline) -> Result<(), SqlError> {
         self.query("checkpoint", deadline).map(drop)
     }
 
     /// Requests a checkpoint and waits for it as long as `is_worth_it` holds.
-    ///
-    /// # Errors
-    /// As [`Session::checkpoint`], and when the wait is abandoned.
     pub fn checkpoint_while(&self, mut is_worth_it: impl FnMut() -> bool, deadline: Deadline) -> Result<(), SqlError> {
         const STEP: Duration = Duration::from_millis(500);
         let timing = Timing::begin(|| "the whole wait for the checkpoint".to_owned());
@@ -211,29 +199,21 @@ impl Session {
     }
 
     /// Whether the server is in recovery.
-    ///
-    /// # Errors
-    /// When the server refuses or does not answer.
     pub fn is_in_recovery(&self, deadline: Deadline) -> Result<bool, SqlError> {
         self.backend_and_role(deadline).map(|(_, role)| role == Role::Standby)
     }
 
     /// When the server had last read its configuration files, as of the login.
-    #[must_use]
     pub fn loaded_at(&self) -> &str {
         self.backend.get().map_or("", |(_, loaded_at)| loaded_at)
     }
 
     /// The server process of this session.
-    #[must_use]
     pub fn backend(&self) -> Option<i32> {
         self.backend.get()?.0
     }
 
     /// The server process of this session, and the server's role. Every monitor needs both, so they share a query.
-    ///
-    /// # Errors
-    /// As [`Session::query`].
     pub(super) fn backend_and_role(&self, deadline: Deadline) -> Result<(i32, Role), SqlError> {
         let sql = "select pg_backend_pid() as pid, pg_is_in_recovery() as recovers, pg_conf_load_time() as loaded";
         let row = self.row(sql, deadline)?;

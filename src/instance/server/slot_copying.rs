@@ -12,7 +12,7 @@ use crate::sys::Deadline;
 const AGENTS_ON: &str = "yES";
 
 /// Reads the [`SETTINGS`]. `pg_file_settings` also shows the lines that the agent's own override.
-pub(crate) fn read(session: &Session, deadline: Deadline) -> Result<[Setting; 2], SqlError> {
+pub fn read(session: &Session, deadline: Deadline) -> Result<[Setting; 2], SqlError> {
     let sql = format!(
         "with lines as (select lower(name) as name, setting, seqno from pg_file_settings) \
          select name, setting = 'on' as is_on, \
@@ -32,7 +32,7 @@ pub(crate) fn read(session: &Session, deadline: Deadline) -> Result<[Setting; 2]
 }
 
 /// Takes the step for each of the [`SETTINGS`], and has the server read its configuration.
-pub(crate) fn change(session: &Session, steps: [Step; 2], deadline: Deadline) -> Result<(), SqlError> {
+pub fn change(session: &Session, steps: [Step; 2], deadline: Deadline) -> Result<(), SqlError> {
     for (name, step) in SETTINGS.into_iter().zip(steps) {
         let change = match step {
             Step::Write => format!("set {name} = '{AGENTS_ON}'"),

@@ -69,47 +69,38 @@ pub struct SlotFacts {
     pub named: BTreeSet<String>,
     /// Whether the agent has taken that setting over.
     pub names_are_kept: bool,
-    pub(crate) logical: LogicalFacts,
+    pub logical: LogicalFacts,
 }
 
 /// What the server reports about failover slots. Before version 17 it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
-pub(crate) struct LogicalFacts {
+pub struct LogicalFacts {
     /// Its WAL allows logical decoding, or it has `sync_replication_slots` on.
-    pub(crate) is_concerned: bool,
+    pub is_concerned: bool,
     /// It has `recovery_min_apply_delay`.
-    pub(crate) is_delayed: bool,
+    pub is_delayed: bool,
     /// The agent's role is a superuser, and `ALTER SYSTEM` is allowed.
-    pub(crate) may_configure: bool,
+    pub may_configure: bool,
     /// It has a failover slot in any state.
-    pub(crate) has_failover_slot: bool,
+    pub has_failover_slot: bool,
     /// It is a standby, and has a copy of one.
-    pub(crate) has_copies: bool,
+    pub has_copies: bool,
     /// The number of those that a subscriber could use here.
-    pub(crate) usable: u32,
+    pub usable: u32,
 }
 
 /// Asks for the slots. `None` while a standby has replayed nothing.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn read(session: &Session, deadline: Deadline) -> Result<Option<SlotFacts>, SqlError> {
     Ok(facts(&session.query(QUERY, deadline)?))
 }
 
 /// Creates a slot that retains WAL from the last checkpoint on. The role needs `REPLICATION`.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn create_slot(session: &Session, name: &SlotName, deadline: Deadline) -> Result<(), SqlError> {
     session.query(&format!("select pg_create_physical_replication_slot('{name}', true)"), deadline).map(drop)
 }
 
 /// Drops an unused slot. False if it does not exist or is in use.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn drop_slot(session: &Session, name: &SlotName, deadline: Deadline) -> Result<bool, SqlError> {
     let sql = format!("select pg_drop_replication_slot(slot_name) {} and not active", from_slot(name));
     Ok(!session.query(&sql, deadline)?.is_empty())
@@ -117,9 +108,6 @@ pub fn drop_slot(session: &Session, name: &SlotName, deadline: Deadline) -> Resu
 
 /// Advances a slot so that it retains less. On a standby that works for physical slots, up to the replay position
 /// (`pg_replication_slot_advance` in slotfuncs.c).
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn advance_slot(session: &Session, name: &SlotName, to: Lsn, deadline: Deadline) -> Result<(), SqlError> {
     let sql = format!(
         "select pg_replication_slot_advance(slot_name, '{to}') {} and not active and restart_lsn < '{to}'",
@@ -129,7 +117,7 @@ pub fn advance_slot(session: &Session, name: &SlotName, to: Lsn, deadline: Deadl
 }
 
 /// Restarts the clock of `idle_replication_slot_timeout` (18 and newer), as acquiring a slot does, without moving it.
-pub(crate) fn keep_from_idling(session: &Session, name: &SlotName, deadline: Deadline) -> Result<(), SqlError> {
+pub fn keep_from_idling(session: &Session, name: &SlotName, deadline: Deadline) -> Result<(), SqlError> {
     let sql = format!(
         "select pg_replication_slot_advance(slot_name, restart_lsn) {} and not active and restart_lsn is not null \
          and invalidation_reason is null and current_setting('idle_replication_slot_timeout') <> '0'",
@@ -140,18 +128,18 @@ pub(crate) fn keep_from_idling(session: &Session, name: &SlotName, deadline: Dea
 
 /// A WAL sender that holds one of the agent's slots.
 #[derive(Clone, Debug)]
-pub(crate) struct SlotSender {
-    pub(crate) pid: i32,
-    pub(crate) slot: SlotName,
-    pub(crate) client: SocketAddr,
+pub struct SlotSender {
+    pub pid: i32,
+    pub slot: SlotName,
+    pub client: SocketAddr,
     /// The server's port.
-    pub(crate) port: u16,
+    pub port: u16,
     /// It has sent WAL to which no reply has come for seconds, as far as the two clocks agree.
-    pub(crate) is_unanswered: bool,
+    pub is_unanswered: bool,
 }
 
 /// Those with a TCP connection. A role without `pg_monitor` sees none.
-pub(crate) fn senders(session: &Session, deadline: Deadline) -> Result<Vec<SlotSender>, SqlError> {
+pub fn senders(session: &Session, deadline: Deadline) -> Result<Vec<SlotSender>, SqlError> {
     let rows = session.query(
         "select pid, slot_name, host(client_addr) as host, client_port, current_setting('port') as port, \
          coalesce(sent_lsn > flush_lsn and abs(date_part('epoch', now() - reply_time)) > 3, true) as is_unanswered \
@@ -171,9 +159,6 @@ pub(crate) fn senders(session: &Session, deadline: Deadline) -> Result<Vec<SlotS
 }
 
 /// Terminates the process that uses a slot.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn terminate_user(session: &Session, user: i32, name: &SlotName, deadline: Deadline) -> Result<(), SqlError> {
     let sql = format!("select pg_terminate_backend(active_pid) {} and active_pid = {user}", from_slot(name));
     session.query(&sql, deadline).map(drop)
@@ -183,9 +168,6 @@ pub fn terminate_user(session: &Session, user: i32, name: &SlotName, deadline: D
 ///
 /// A sender whose standby is frozen or cut off must be signalled more than once: after the first signal it blocks while
 /// sending its final message (seen with 15).
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn take_slot_from(session: &Session, user: i32, name: &SlotName, deadline: Deadline) -> Result<bool, SqlError> {
     let (patience, mut pace) = (deadline.at_most(RELEASE), Pace::up_to(Duration::from_millis(200)));
     loop {
@@ -204,9 +186,6 @@ pub fn take_slot_from(session: &Session, user: i32, name: &SlotName, deadline: D
 
 /// Sets or resets `primary_slot_name` in `postgresql.auto.conf`. From version 13 on it takes effect at once, in 12 at
 /// the next start. The role must be a superuser.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn set_primary_slot(
     session: &Session,
     name: Option<&SlotName>,
@@ -225,7 +204,7 @@ pub fn set_primary_slot(
 }
 
 /// Gives `primary_slot_name` this value, which may be empty or name a slot that is not the agent's, unless it has it.
-pub(crate) fn ensure_primary_slot(session: &Session, name: &str, deadline: Deadline) -> Result<(), SqlError> {
+pub fn ensure_primary_slot(session: &Session, name: &str, deadline: Deadline) -> Result<(), SqlError> {
     let name = literal(name);
     if session.is_true(&format!("select current_setting('primary_slot_name') = {name}"), deadline)? {
         return Ok(());

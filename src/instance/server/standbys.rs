@@ -61,7 +61,6 @@ pub struct Receiver {
 
 impl Receiver {
     /// Whether this receiver is that node's instance and is being sent WAL. A hidden state counts as streaming.
-    #[must_use]
     pub fn is_streaming_to(&self, node: &NodeName) -> bool {
         self.name == node.application_name()
             && matches!(self.state, SenderState::Streaming | SenderState::Catchup | SenderState::Hidden)
@@ -69,27 +68,24 @@ impl Receiver {
 }
 
 /// The end of the primary's WAL and its connected receivers.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlError> {
     read_sending(&session.query(QUERY, deadline)?)
 }
 
 /// Whether a clean shutdown proves that each receiver has all WAL. From PostgreSQL 19 on, a setting can end that wait.
-pub(crate) fn shutdown_awaits_receivers(session: &Session, deadline: Deadline) -> bool {
+pub fn shutdown_awaits_receivers(session: &Session, deadline: Deadline) -> bool {
     let sql = "select coalesce(current_setting('wal_sender_shutdown_timeout', true), '-1') = '-1'";
     session.is_true(sql, deadline).unwrap_or(false)
 }
 
 /// The lag of this primary's standbys in time.
-pub(crate) fn replay_lags(session: &Session, deadline: Deadline) -> Result<ReplayLags, SqlError> {
+pub fn replay_lags(session: &Session, deadline: Deadline) -> Result<ReplayLags, SqlError> {
     let lag = |row: &Row| Some((row.get("lagging")?, Duration::from_millis(row.get("lag_ms")?)));
     Ok(ReplayLags(session.query(REPLAY_LAGS, deadline)?.iter().filter_map(lag).collect()))
 }
 
 /// Like [`sending`], for a standby that feeds others, as far as it has replayed.
-pub(crate) fn cascading(session: &Session, deadline: Deadline) -> Result<Sending, SqlError> {
+pub fn cascading(session: &Session, deadline: Deadline) -> Result<Sending, SqlError> {
     let sql = "select pg_last_wal_replay_lsn() as wal_end, application_name, state, flush_lsn, pid, replay_lsn, \
         sent_lsn, to_hex(greatest(timeline_id, (select received_tli from pg_stat_wal_receiver))) as timeline, \
         false as is_awaited from pg_control_checkpoint() left join pg_stat_replication on true";
@@ -118,9 +114,6 @@ fn read_sending(rows: &[Row]) -> Result<Sending, SqlError> {
 
 /// Where this primary began to write: the end of its recovery. If it started without recovery, its current position
 /// serves as an upper bound.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn began_to_write(session: &Session, deadline: Deadline) -> Result<Lsn, SqlError> {
     let begin = session.value("select coalesce(pg_last_wal_replay_lsn(), pg_current_wal_flush_lsn())", deadline)?;
     let begin = begin.and_then(|lsn| lsn.parse().ok());
@@ -128,9 +121,6 @@ pub fn began_to_write(session: &Session, deadline: Deadline) -> Result<Lsn, SqlE
 }
 
 /// Whether this primary's control file still has the timeline from before the promotion.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn control_file_lags(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     session.is_true(
         "select (select timeline_id from pg_control_checkpoint()) \
@@ -142,9 +132,6 @@ pub fn control_file_lags(session: &Session, deadline: Deadline) -> Result<bool, 
 /// If WAL is still written to the segment that follows this position, fills it so that the next one begins.
 /// `pg_switch_wal` would need an extra privilege. The filler is many small messages, because logical replication
 /// clients receive them too and may reject a message of a megabyte.
-///
-/// # Errors
-/// When the server refuses or does not answer.
 pub fn leave_segment_of(session: &Session, position: Lsn, deadline: Deadline) -> Result<(), SqlError> {
     let next = Lsn(position.0.saturating_add(1));
     let filled = session.query(
@@ -164,21 +151,21 @@ pub fn leave_segment_of(session: &Session, position: Lsn, deadline: Deadline) ->
     session.query(WRITE_A_RECORD, deadline).map(drop)
 }
 
-pub(crate) fn write_a_record(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
+pub fn write_a_record(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
     session.query(WRITE_A_RECORD, deadline).map(drop)
 }
 
 /// A standby that is connected over the network.
-pub(crate) struct Client {
-    pub(crate) node: NodeName,
-    pub(crate) address: String,
+pub struct Client {
+    pub node: NodeName,
+    pub address: String,
     /// Where its own server listens: all nodes have the same port.
-    pub(crate) port: u16,
-    pub(crate) replied_at: String,
+    pub port: u16,
+    pub replied_at: String,
 }
 
 /// Those of these nodes, each by its newest connection. Needs the privileges of pg_monitor.
-pub(crate) fn clients(session: &Session, nodes: &[NodeName], deadline: Deadline) -> Result<Vec<Client>, SqlError> {
+pub fn clients(session: &Session, nodes: &[NodeName], deadline: Deadline) -> Result<Vec<Client>, SqlError> {
     let sql = "select distinct on (application_name) application_name, host(client_addr) as address, reply_time, \
         current_setting('port') as port from pg_stat_replication where replay_lsn is not null \
         order by application_name, backend_start desc";
@@ -190,9 +177,6 @@ pub(crate) fn clients(session: &Session, nodes: &[NodeName], deadline: Deadline)
 }
 
 /// The processes that decode WAL for logical replication.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn decoding(session: &Session, deadline: Deadline) -> Result<Vec<Decoding>, SqlError> {
     let rows = session.query(
         "select pid, pg_wal_lsn_diff(pg_current_wal_flush_lsn(), sent_lsn) < 16 << 20 as is_near \
@@ -204,9 +188,6 @@ pub fn decoding(session: &Session, deadline: Deadline) -> Result<Vec<Decoding>, 
 }
 
 /// The start of the oldest WAL segment on this server. Needs the privileges of pg_monitor.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn oldest_wal(session: &Session, deadline: Deadline) -> Result<Option<Lsn>, SqlError> {
     let rows = session.query(
         "select min(substr(name, 9)) as oldest, \

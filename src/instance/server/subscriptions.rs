@@ -26,7 +26,7 @@ const ALL: &str = "select subsynccommit as commit, pg_has_role(subowner, 'usage'
      from pg_subscription join pg_database on pg_database.oid = subdbid order by 4, 3";
 
 /// The subscriptions of a server whose commits are synchronous. Before version 14 only a superuser sees any.
-pub(crate) fn of_synchronous_server(session: &Session, deadline: Deadline) -> Result<Vec<Subscription>, SqlError> {
+pub fn of_synchronous_server(session: &Session, deadline: Deadline) -> Result<Vec<Subscription>, SqlError> {
     if !session.is_true(&format!("{IMPATIENTLY}; {ANY_TO_SEE}"), deadline)? {
         return Ok(Vec::new());
     }
@@ -37,7 +37,7 @@ pub(crate) fn of_synchronous_server(session: &Session, deadline: Deadline) -> Re
 ///
 /// The agent's own commits wait for no standby. This one needs none: the subscription's next commit comes after it in
 /// the WAL, and waits.
-pub(crate) fn raise_in(
+pub fn raise_in(
     instance: &Instance,
     database: &str,
     raised: impl Fn(&str),

@@ -62,9 +62,6 @@ pub enum SetError {
 }
 
 /// Looks at the server through this session, or else through a new one.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn look(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> Result<Look, SqlError> {
     let rows = query(instance, session, LOOK, deadline)?;
     let first = rows.first().ok_or_else(|| SqlError::Broken("the server did not report its senders".to_owned()))?;
@@ -80,15 +77,12 @@ pub fn look(instance: &Instance, session: Option<&Session>, deadline: Deadline) 
 }
 
 /// Whether the agent has taken the setting over. This is all that a monitor asks under `sync=off`.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn is_managed(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     session.is_true(&format!("select current_setting('{OWN_NAMES}', true) <> ''"), deadline)
 }
 
 /// Who has set it. The agent's value hides one in the other configuration files, which only some roles may read.
-pub(crate) fn set_by(session: &Session, deadline: Deadline) -> Result<SetBy, SqlError> {
+pub fn set_by(session: &Session, deadline: Deadline) -> Result<SetBy, SqlError> {
     const IN_EFFECT: &str = "select current_setting('pgbaton.own_standby_names', true) as mark, setting <> '' as is_set, \
          source = 'command line' as is_option, has_function_privilege('pg_show_all_file_settings()', 'execute') as may_read \
          from pg_settings where name = 'synchronous_standby_names'";
@@ -108,9 +102,6 @@ pub(crate) fn set_by(session: &Session, deadline: Deadline) -> Result<SetBy, Sql
 
 /// Changes the setting, and returns once a new session has it. By then the postmaster has signalled all its children:
 /// it does so before it accepts the next connection (`SIGHUP_handler` in postmaster.c). They may not have read it yet.
-///
-/// # Errors
-/// When the server refuses, or does not take the value.
 pub fn set(instance: &Instance, names: &StandbyNames, deadline: Deadline) -> Result<(), SetError> {
     let change = alter(NAMES, Some(&names.to_string()));
     if auto_conf::managed_standby_names(instance, deadline).is_some() {
@@ -123,7 +114,7 @@ pub fn set(instance: &Instance, names: &StandbyNames, deadline: Deadline) -> Res
 }
 
 /// Like [`set`], for a promotion, which clients wait for: it does only what the file and this session's `look` lack.
-pub(crate) fn update(
+pub fn update(
     instance: &Instance,
     (session, look): (&Session, &Look),
     names: &StandbyNames,
@@ -143,17 +134,11 @@ pub(crate) fn update(
 
 /// Writes the setting that is in effect to the file again. An action that was killed before its reload may have left
 /// another value there.
-///
-/// # Errors
-/// When the server refuses.
 pub fn rewrite(instance: &Instance, names: &StandbyNames, deadline: Deadline) -> Result<(), SqlError> {
     connect::run_statements(instance, &[&alter(NAMES, Some(&names.to_string()))], deadline).map(drop)
 }
 
 /// Puts the administrator's own setting back. The mark goes last, so that a killed action is repeated.
-///
-/// # Errors
-/// When the server refuses, or does not take the value.
 pub fn restore(instance: &Instance, deadline: Deadline) -> Result<(), SetError> {
     let own = alter(NAMES, kept_value(instance, deadline)?.strip_prefix(KEPT));
     connect::run_statements(instance, &[&own, INTRODUCE, &alter(OWN_NAMES, None), RELOAD], deadline)?;
@@ -162,9 +147,6 @@ pub fn restore(instance: &Instance, deadline: Deadline) -> Result<(), SetError> 
 
 /// Writes a record, and returns a look from after that. The replies to it also make the senders release commits that a
 /// lowered setting allows; otherwise those wait for `wal_receiver_status_interval`.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn write_barrier(instance: &Instance, deadline: Deadline) -> Result<Look, SqlError> {
     connect::run_statements(instance, &[WRITE_A_RECORD], deadline)?;
     look(instance, None, deadline)
@@ -173,9 +155,6 @@ pub fn write_barrier(instance: &Instance, deadline: Deadline) -> Result<Look, Sq
 /// Waits until the checkpointer is seen to have read the configuration; false if it is not by the deadline, or is
 /// suspended. It alone sets the flag that makes commits wait (`SyncRepUpdateSyncStandbysDefined` in syncrep.c), and it
 /// reads no signal while it syncs files.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn await_checkpointer(instance: &Instance, deadline: Deadline) -> Result<bool, SqlError> {
     const SQL: &str = "select pid, wait_event in ('CheckpointerMain', 'CheckpointWriteDelay') as rests \
          from pg_stat_get_activity(null) where backend_type = 'checkpointer'";
@@ -196,9 +175,6 @@ pub fn await_checkpointer(instance: &Instance, deadline: Deadline) -> Result<boo
 }
 
 /// Whether the agent's role may do what [`set`] does, see the senders, and get in when all connections are taken.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn may_set(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     const SQL: &str = "select pg_has_role('pg_monitor', 'usage') and (rolsuper or rolreplication) from pg_roles where rolname = current_user";
     let sees = session.is_true(SQL, deadline)?;
@@ -217,9 +193,6 @@ pub struct Surroundings {
 }
 
 /// Reads the [`Surroundings`].
-///
-/// # Errors
-/// When the server does not answer.
 pub fn surroundings(session: &Session, deadline: Deadline) -> Result<Surroundings, SqlError> {
     const SQL: &str = "select pg_conf_load_time() as loaded, value, whose, (select min(slot) from regexp_split_to_table(\
          current_setting('synchronized_standby_slots', true), '[ ,\"]+') as slot where slot <> '' and not exists \

@@ -80,9 +80,6 @@ pub struct TemporaryUpstream {
 }
 
 /// Makes the running standby stream from this connection string, without a slot and without a replay delay.
-///
-/// # Errors
-/// When the settings cannot be written or reloaded.
 pub fn begin(
     instance: &Instance,
     conninfo: &Conninfo,
@@ -98,9 +95,6 @@ pub fn begin(
 }
 
 /// Removes the temporary upstream: restores the settings and reloads a running server.
-///
-/// # Errors
-/// When that fails.
 pub fn end(
     instance: &Instance,
     temporary: TemporaryUpstream,
@@ -112,15 +106,11 @@ pub fn end(
 }
 
 /// Whether a temporary upstream is set, by a running action or by one that was killed.
-#[must_use]
 pub fn is_set(instance: &Instance) -> bool {
     fs::symlink_metadata(marker_path(instance.data_directory())).is_ok()
 }
 
 /// Removes a temporary upstream that a killed action left behind. Returns whether there was one.
-///
-/// # Errors
-/// When the settings cannot be restored, or another action holds the marker.
 pub fn end_leftover(instance: &Instance, deadline: Deadline) -> Result<bool, TemporaryUpstreamError> {
     if !is_set(instance) {
         return Ok(false);

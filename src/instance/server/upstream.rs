@@ -11,7 +11,7 @@ use crate::types::{Conninfo, ConninfoError, Lsn, NodeName, Timeline, quoted, sta
 
 /// Turns off everything that would show a statement's text in the server's log or statistics. Setting these takes a
 /// superuser or a grant.
-pub(crate) const SILENCE: [&str; 7] = [
+pub const SILENCE: [&str; 7] = [
     "set log_statement = none",
     "set log_min_error_statement = panic",
     "set log_min_duration_statement = -1",
@@ -37,9 +37,6 @@ const STREAMS: &str = "status = 'streaming' and (current_setting('wal_receiver_t
      coalesce(now() - last_msg_receipt_time < current_setting('wal_receiver_timeout')::interval + interval '30s', true))";
 
 /// The `primary_conninfo` of a server that cannot be asked.
-///
-/// # Errors
-/// When its configuration cannot be read.
 pub fn read_from_files(instance: &Instance, deadline: Deadline) -> Result<Upstream, SettingsError> {
     const NAME: &str = "primary_conninfo";
     let text = settings::read(instance, &[NAME], deadline)?.remove(NAME).unwrap_or_default();
@@ -48,9 +45,6 @@ pub fn read_from_files(instance: &Instance, deadline: Deadline) -> Result<Upstre
 
 /// Whether the standby's WAL receiver streams. Streaming from its own server does not count; that shows as a WAL sender
 /// under the node's own name.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn streams(session: &Session, own: &NodeName, deadline: Deadline) -> Result<bool, SqlError> {
     let sends_to_itself = sends_to(own);
     let sql = format!("select exists (select from pg_stat_wal_receiver where {STREAMS}) and not {sends_to_itself}");
@@ -58,9 +52,6 @@ pub fn streams(session: &Session, own: &NodeName, deadline: Deadline) -> Result<
 }
 
 /// Whether the WAL receiver streams from this host of the connection string.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn streams_from(session: &Session, host: &str, deadline: Deadline) -> Result<bool, SqlError> {
     let sql = format!(
         "select exists (select from pg_stat_wal_receiver where status = 'streaming' and sender_host = {})",
@@ -71,14 +62,11 @@ pub fn streams_from(session: &Session, host: &str, deadline: Deadline) -> Result
 
 /// How far the WAL receiver has written (13 and newer). It begins each stream at the start of a segment, so this may be
 /// less than the standby has.
-pub(crate) fn written(session: &Session, deadline: Deadline) -> Option<Lsn> {
+pub fn written(session: &Session, deadline: Deadline) -> Option<Lsn> {
     session.value("select written_lsn from pg_stat_wal_receiver", deadline).ok()??.parse().ok()
 }
 
 /// The server's `primary_conninfo`; `None` when the role may not see it.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn read(session: &Session, deadline: Deadline) -> Result<Option<Upstream>, SqlError> {
     let sql = "select setting, source = 'command line' as fixed from pg_settings where name = 'primary_conninfo'";
     let upstream = |row: Row| Some(Upstream { conninfo: row.text("setting")?.parse(), fixed: row.is_true("fixed") });
@@ -87,18 +75,12 @@ pub fn read(session: &Session, deadline: Deadline) -> Result<Option<Upstream>, S
 
 /// Whether the role may do what [`set_primary_conninfo`] does. This is checked first because the server logs a refused
 /// statement, which may hold a password.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn may_set_primary_conninfo(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     session.may_alter_system(&["primary_conninfo"], deadline)
 }
 
 /// Writes `primary_conninfo` to `postgresql.auto.conf` and has the server read it. The text may hold a password, so
 /// the session is kept out of the server's log as far as the role may.
-///
-/// # Errors
-/// When the role may not, or the server does not answer.
 pub fn set_primary_conninfo(session: &Session, conninfo: &Conninfo, deadline: Deadline) -> Result<(), SqlError> {
     for statement in SILENCE {
         match session.query(statement, deadline) {
@@ -158,7 +140,6 @@ pub struct Following {
 
 impl Following {
     /// The bytes of its upstream's WAL that it has not replayed. Only a standby that streams knows.
-    #[must_use]
     pub fn lag(&self) -> Option<u64> {
         // An upstream that has had nothing to send has not reported its end yet.
         let end = self.primary_end.max(self.received).filter(|_| self.streams && !self.from_itself)?;
@@ -167,9 +148,6 @@ impl Following {
 }
 
 /// Whether this standby has an archive, and how far it has replayed: 0/0 if it has replayed nothing yet.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn recovery_from_archive(session: &Session, deadline: Deadline) -> Result<Look, SqlError> {
     let row = session.row(ARCHIVE_QUERY, deadline)?;
     let row = row.ok_or_else(|| SqlError::Broken("the standby did not report its archive recovery".to_owned()))?;
@@ -181,9 +159,6 @@ pub fn recovery_from_archive(session: &Session, deadline: Deadline) -> Result<Lo
 }
 
 /// Queries the standby's replication state. Without this node's name, streaming from itself is not detected.
-///
-/// # Errors
-/// When the server does not answer.
 pub fn following(session: &Session, own: Option<&NodeName>, deadline: Deadline) -> Result<Following, SqlError> {
     let sends_to_itself = own.map_or_else(|| "false".to_owned(), sends_to);
     let sql = format!(

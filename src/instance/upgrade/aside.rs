@@ -15,13 +15,13 @@ use crate::instance::directories::{kept, outside};
 use crate::instance::files::data_directory;
 use crate::instance::files::io::{beside, sync_directory, sync_parent};
 use crate::instance::process::processes;
-use crate::policy::reason_kind::{Reason, ReasonKind};
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
 use crate::types::{Lsn, Timeline};
+use crate::types::{Reason, ReasonKind};
 
 /// Refuses the old paths of an upgrade. With the new ones, sets the old directory aside.
-pub(crate) fn before_start(instance: &Instance) -> Result<(), Reason> {
+pub fn before_start(instance: &Instance) -> Result<(), Reason> {
     let data = instance.data_directory();
     if let Some(mut upgrade) = Upgrade::from_directory(data)? {
         let to = upgrade.plan.new.major;
@@ -68,7 +68,7 @@ fn with_new_paths(instance: &Instance) -> Result<(), String> {
 }
 
 /// Whether the primary is being stopped for `pg_upgrade`, which refuses a server that was shut down as a standby.
-pub(crate) fn is_stopping_for_upgrade(instance: &Instance) -> bool {
+pub fn is_stopping_for_upgrade(instance: &Instance) -> bool {
     Upgrade::from_directory(instance.data_directory()).ok().flatten().is_some_and(|it| it.phase == Phase::Stopping)
 }
 

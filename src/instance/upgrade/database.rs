@@ -47,7 +47,7 @@ const GRANTS: &str = "select format('grant %I to %I', granted.rolname, own.rolna
      where granted.rolname in ('pg_checkpoint', 'pg_use_reserved_connections') \
      and shobj_description(own.oid, 'pg_authid') = 'pgbaton' and not pg_has_role(own.oid, granted.oid, 'member')";
 
-pub(crate) fn ask(instance: &Instance, deadline: Deadline) -> Result<Database, String> {
+pub fn ask(instance: &Instance, deadline: Deadline) -> Result<Database, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
     let status = ["pg_xact", "pg_multixact"].map(|name| instance.data_directory().join(name));
     let known = Database {
@@ -109,21 +109,21 @@ fn column(session: &Session, sql: &str, deadline: Deadline) -> Result<Vec<String
 }
 
 /// The second one finds little to write, and so does the shutdown.
-pub(crate) fn make_checkpoints(instance: &Instance, deadline: Deadline) -> Result<(), SqlError> {
+pub fn make_checkpoints(instance: &Instance, deadline: Deadline) -> Result<(), SqlError> {
     let session = connect::connect(instance, deadline)?;
     session.checkpoint(deadline)?;
     session.checkpoint(deadline)
 }
 
 /// Gives the replication role the rights that the old version lacked.
-pub(crate) fn grant_new_rights(instance: &Instance, deadline: Deadline) -> Result<(), SqlError> {
+pub fn grant_new_rights(instance: &Instance, deadline: Deadline) -> Result<(), SqlError> {
     let session = connect::connect(instance, deadline)?;
     session.query("set synchronous_commit = local", deadline)?;
     column(&session, GRANTS, deadline)?.iter().try_for_each(|grant| session.query(grant, deadline).map(drop))
 }
 
 /// The arguments of each `vacuumdb` that is due for all databases.
-pub(crate) fn statistics_steps(major: u32) -> &'static [&'static [&'static str]] {
+pub fn statistics_steps(major: u32) -> &'static [&'static [&'static str]] {
     if major >= KEEPS_STATISTICS {
         &[&["--all", "--analyze-in-stages", "--missing-stats-only"], &["--all", "--analyze-only"]]
     } else {
@@ -133,7 +133,7 @@ pub(crate) fn statistics_steps(major: u32) -> &'static [&'static [&'static str]]
 
 /// Runs `vacuumdb` for as long as it takes. Only a second Ctrl-C ends it, since plans are poor until then; the first is
 /// for `on_interrupt` to answer.
-pub(crate) fn gather_statistics(instance: &Instance, major: u32, on_interrupt: fn()) -> Result<(), String> {
+pub fn gather_statistics(instance: &Instance, major: u32, on_interrupt: fn()) -> Result<(), String> {
     const TABLES_AT_ONCE: usize = 100;
     for arguments in statistics_steps(major) {
         vacuumdb(instance, arguments, on_interrupt)?;
@@ -189,7 +189,7 @@ pub(super) fn as_client(instance: &Instance, program: Program) -> Result<Program
 }
 
 /// The options of a client for the running server.
-pub(crate) fn connection_options(instance: &Instance) -> Option<Vec<String>> {
+pub fn connection_options(instance: &Instance) -> Option<Vec<String>> {
     let place = connect::certain_place(instance)?;
     let options = ["-h", &place.host, "-p", &place.port.to_string(), "-U", &instance.parameters.pguser];
     Some(options.map(str::to_owned).into())

@@ -28,13 +28,13 @@ const VERSION: u32 = 1;
 const LONG: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Upgrade {
+pub struct Upgrade {
     version: u32,
-    pub(crate) plan: Plan,
-    pub(crate) method: Method,
-    pub(crate) phase: Phase,
+    pub plan: Plan,
+    pub method: Method,
+    pub phase: Phase,
     /// The old server's last.
-    pub(crate) timeline: u32,
+    pub timeline: u32,
     /// The old data directory without links.
     pub(super) home: PathBuf,
     /// Its `pg_wal` and tablespaces, where those are links.
@@ -45,7 +45,7 @@ pub(crate) struct Upgrade {
     pub(super) initdb_options: Vec<String>,
     pub(super) install_user: String,
     /// The name that the old data directory gets.
-    pub(crate) kept: Option<PathBuf>,
+    pub kept: Option<PathBuf>,
     /// The new data directory, once a rollback has begun to set it aside.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) given_up: Option<Aside>,
@@ -87,12 +87,12 @@ fn identity(directory: &Path) -> Option<String> {
 }
 
 /// Whether this data directory has an upgrade's work left: it is yet to be filled, or the command is yet to finish.
-pub(crate) fn is_new_directory(data: &Path) -> bool {
+pub fn is_new_directory(data: &Path) -> bool {
     is_there(&pointer(data))
 }
 
 /// Whether an upgrade or its rollback has left this data directory for a clone to fill.
-pub(crate) fn awaits_database(data: &Path) -> bool {
+pub fn awaits_database(data: &Path) -> bool {
     Upgrade::that_has_emptied(data).is_ok_and(|upgrade| upgrade.is_some())
 }
 
@@ -113,7 +113,7 @@ pub(super) fn as_owner<T: Send + 'static>(
 }
 
 /// The same resource with other paths.
-pub(crate) fn with_layout(instance: &Instance, layout: &Layout) -> Instance {
+pub fn with_layout(instance: &Instance, layout: &Layout) -> Instance {
     Instance { parameters: layout.applied_to(&instance.parameters), last_look: Default::default(), ..instance.clone() }
 }
 
@@ -142,7 +142,7 @@ impl Upgrade {
     }
 
     /// The upgrade that leads away from this data directory.
-    pub(crate) fn from_directory(old: &Path) -> Result<Option<Upgrade>, String> {
+    pub fn from_directory(old: &Path) -> Result<Option<Upgrade>, String> {
         let file = path(old);
         if !is_there(&file) {
             return Ok(None);
@@ -155,7 +155,7 @@ impl Upgrade {
     }
 
     /// The unfinished upgrade that leads to this data directory.
-    pub(crate) fn to_directory(new: &Path) -> Result<Option<Upgrade>, String> {
+    pub fn to_directory(new: &Path) -> Result<Option<Upgrade>, String> {
         let file = pointer(new);
         if !is_there(&file) {
             return Ok(None);
@@ -178,7 +178,7 @@ impl Upgrade {
         if self.phase == Phase::Emptied { self.outside.clone() } else { self.new_places() }
     }
 
-    pub(crate) fn file(&self) -> PathBuf {
+    pub fn file(&self) -> PathBuf {
         path(self.plan.old.data())
     }
 
@@ -216,7 +216,7 @@ impl Upgrade {
         Ok(())
     }
 
-    pub(crate) fn enter(&mut self, instance: &Instance, phase: Phase) -> Result<(), String> {
+    pub fn enter(&mut self, instance: &Instance, phase: Phase) -> Result<(), String> {
         self.change(instance, move |upgrade| {
             upgrade.phase = phase;
             upgrade.save()

@@ -5,14 +5,14 @@
 //! standby's new one is empty then, and is filled by the worker for clones, which may [`link`] instead of copying.
 //! After a [`rollback`], the first start with the old paths turns that round.
 
-pub(crate) mod aside;
+pub mod aside;
 mod bundle;
 mod configuration;
-pub(crate) mod database;
+pub mod database;
 pub(super) mod link;
-pub(crate) mod marker;
-pub(crate) mod pg_upgrade;
-pub(crate) mod plans;
-pub(crate) mod prepare;
+pub mod marker;
+pub mod pg_upgrade;
+pub mod plans;
+pub mod prepare;
 mod programs;
-pub(crate) mod rollback;
+pub mod rollback;

@@ -97,7 +97,7 @@ fn read_report(path: &Path) -> io::Result<Report> {
 }
 
 /// Has `pg_upgrade` check the running primary, and returns its warnings.
-pub(crate) fn check(instance: &Instance, tried: &Tried) -> Result<Vec<String>, String> {
+pub fn check(instance: &Instance, tried: &Tried) -> Result<Vec<String>, String> {
     let Tried { upgrade, database, .. } = tried;
     let (programs, plan) = (&Programs::of(instance, upgrade, unlimited()), &upgrade.plan);
     let run = Run { programs, plan, install_user: &database.install_user, old: &upgrade.home, new: plan.new.data() };
@@ -108,13 +108,13 @@ pub(crate) fn check(instance: &Instance, tried: &Tried) -> Result<Vec<String>, S
 
 /// Has `pg_upgrade` upgrade a copy of the running server's schema, which its check does not restore. Returns how long
 /// that took.
-pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, String> {
+pub fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, String> {
     require_room(tried)?;
     upgrade_copy(instance, tried, &dump_schema(instance, tried)?)
 }
 
 /// The same on a standby, where recovery may cancel the dump. Returns a caution if there was no rehearsal.
-pub(crate) fn rehearse_on_standby(instance: &Instance, tried: &Tried) -> Result<Option<String>, String> {
+pub fn rehearse_on_standby(instance: &Instance, tried: &Tried) -> Result<Option<String>, String> {
     let dump = || dump_schema(instance, tried);
     let schema = if tried.database.is_delayed {
         Err("its replay is delayed".to_owned())
@@ -192,13 +192,13 @@ fn make_scratch(programs: &Programs, tried: &Tried, layout: &Layout, name: &str)
 }
 
 /// How many files the stopped server has not archived.
-pub(crate) fn unarchived_files(instance: &Instance) -> usize {
+pub fn unarchived_files(instance: &Instance) -> usize {
     unarchived::count(&instance.data_directory().join("pg_wal"))
 }
 
 /// Makes the stopped instance as it was before an earlier attempt, and returns its control data. A first Ctrl-C does
 /// not end it, and is for `on_interrupt` to answer.
-pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade, on_interrupt: fn()) -> Result<ControlData, String> {
+pub fn take_up(instance: &Instance, upgrade: &mut Upgrade, on_interrupt: fn()) -> Result<ControlData, String> {
     let mut programs = Programs::of(instance, upgrade, unlimited());
     programs.on_interrupt = OnInterrupt::GoOn(on_interrupt);
     if upgrade.phase == Phase::Upgrading {
@@ -209,7 +209,7 @@ pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade, on_interrupt: 
 }
 
 /// Upgrades the stopped instance. `control` is what [`take_up`] has returned.
-pub(crate) fn run(
+pub fn run(
     instance: &Instance,
     upgrade: &mut Upgrade,
     control: &ControlData,
@@ -258,13 +258,13 @@ pub(crate) fn run(
 }
 
 /// The system identifier of the new database.
-pub(crate) fn new_system(instance: &Instance, upgrade: &Upgrade) -> Result<SystemId, String> {
+pub fn new_system(instance: &Instance, upgrade: &Upgrade) -> Result<SystemId, String> {
     let control = control::read(&with_layout(instance, &upgrade.plan.new), unlimited());
     control.map(|control| control.system).map_err(|error| error.to_string())
 }
 
 /// Removes what only the upgrade has needed. Returns the script that updates the extensions, if there is one.
-pub(crate) fn clean_up(instance: &Instance, mut upgrade: Upgrade) -> Result<Option<PathBuf>, String> {
+pub fn clean_up(instance: &Instance, mut upgrade: Upgrade) -> Result<Option<PathBuf>, String> {
     let script = upgrade.kept.as_ref().map(|kept| kept.join(EXTENSIONS));
     let to = script.clone();
     upgrade.change(instance, move |upgrade| {

@@ -27,7 +27,7 @@ pub(super) fn store(plan: &Plan) -> Result<(), String> {
 }
 
 /// `None` on a node that has not taken part, and for an upgrade by 0.2.0.
-pub(crate) fn stored(id: u64) -> Result<Option<Plan>, String> {
+pub fn stored(id: u64) -> Result<Option<Plan>, String> {
     let file = path(id);
     match fs::read(&file).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
         Ok(plan) => Ok(Some(plan)),

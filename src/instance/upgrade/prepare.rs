@@ -19,9 +19,10 @@ use crate::instance::directories::{obstacles, outside, tablespaces, tree};
 use crate::instance::files::io::sync_parent;
 use crate::instance::files::{control, data_directory, layout, settings, volume};
 use crate::instance::installation::{self, Paths};
-use crate::instance::rejoin::supervisor::{Rejoining, rejoining};
+use crate::instance::rejoin::supervisor::rejoining;
 use crate::instance::restore;
 use crate::instance::wal::timelines;
+use crate::policy::rejoin::marker::Stage;
 use crate::policy::upgrade::checks::{self, Database};
 use crate::policy::upgrade::plan::{Layout, Method, Plan, sibling, successor};
 use crate::policy::upgrade::progress::Phase;
@@ -45,14 +46,14 @@ const PROGRAMS: [&str; 11] = [
 ];
 
 /// The programs of this version, from the packages' usual places.
-pub(crate) fn find_programs(instance: &Instance, major: u32, given: Option<&Path>) -> Result<PathBuf, String> {
+pub fn find_programs(instance: &Instance, major: u32, given: Option<&Path>) -> Result<PathBuf, String> {
     let installed = installation::installed_for(&instance.parameters.system_user, given)?;
     let found = installed.into_iter().rfind(|paths| paths.major == major);
     found.map(|paths| paths.bindir).ok_or_else(|| installation::not_installed(Some(major)))
 }
 
 /// The data directory for this version: where the packages would have it, if a hard link reaches there.
-pub(crate) fn default_directory(old: &Layout, major: u32) -> PathBuf {
+pub fn default_directory(old: &Layout, major: u32) -> PathBuf {
     let (usual, home) = (successor(old.data(), old.major, major), resolve(old.data()));
     if is_on_file_system_of(&usual, &home) { usual } else { sibling(&home, old.major, major) }
 }
@@ -63,16 +64,16 @@ fn is_on_file_system_of(new: &Path, old: &Path) -> bool {
 }
 
 /// A node whose new directory has a new, empty database with the node's configuration.
-pub(crate) struct Tried {
-    pub(crate) upgrade: Upgrade,
-    pub(crate) database: Database,
+pub struct Tried {
+    pub upgrade: Upgrade,
+    pub database: Database,
     /// The settings that the new version does not know.
-    pub(crate) unknown: Vec<String>,
+    pub unknown: Vec<String>,
 }
 
 /// Starts the new version with this node's configuration, and loads all libraries. The caller [`cancel`]s afterwards,
 /// also after a failure.
-pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline: Deadline) -> Result<Tried, String> {
+pub fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline: Deadline) -> Result<Tried, String> {
     let mut upgrade = begin(instance, plan, method, deadline)?;
     let database = database::ask(instance, deadline)?;
     checks::of_contents(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
@@ -118,12 +119,7 @@ fn trial_of_extensions(database: &Database, major: u32) -> String {
 }
 
 /// Leaves all that this node needs once the resource has the new paths.
-pub(crate) fn make_ready(
-    instance: &Instance,
-    plan: &Plan,
-    method: Method,
-    deadline: Deadline,
-) -> Result<Upgrade, String> {
+pub fn make_ready(instance: &Instance, plan: &Plan, method: Method, deadline: Deadline) -> Result<Upgrade, String> {
     let mut upgrade = begin(instance, plan, method, deadline)?;
     let programs = Programs::of(instance, &upgrade, deadline);
     if method == Method::Upgrade {
@@ -180,7 +176,7 @@ fn begin(instance: &Instance, plan: &Plan, method: Method, deadline: Deadline) -
     if data_directory::major_version(instance) != Some(plan.old.major) || data != plan.old.data() {
         return Err(format!("{} has no database of version {}; see pgbaton status", data.display(), plan.old.major));
     }
-    if is_new_directory(data) || restore::is_unfinished(instance) || rejoining(instance).ok() != Some(Rejoining::No) {
+    if is_new_directory(data) || restore::is_unfinished(instance) || rejoining(instance).ok() != Some(Stage::None) {
         return Err("a rewind, clone, restore or earlier upgrade is unfinished here; see pgbaton status".to_owned());
     }
     cancel_if_untouched(instance, deadline)?;
@@ -237,7 +233,7 @@ fn check_directories(upgrade: &Upgrade) -> Result<(), String> {
 }
 
 /// Whether a clone would fit beside this node's old data.
-pub(crate) fn has_room_for_copy(instance: &Instance, upgrade: &Upgrade) -> bool {
+pub fn has_room_for_copy(instance: &Instance, upgrade: &Upgrade) -> bool {
     let spaces = upgrade.outside.0.iter().filter(|outside| outside.tablespace().is_some());
     let mut places: Vec<_> = spaces.map(|space| space.place.clone()).collect();
     places.push(upgrade.home.join("base"));
@@ -275,7 +271,7 @@ fn refuse_old_archive(programs: &Programs, last: Timeline) -> Result<(), String>
 }
 
 /// Makes this node as it was before, unless its old directory is set aside. Returns whether there was anything to do.
-pub(crate) fn cancel(instance: &Instance, deadline: Deadline) -> Result<bool, String> {
+pub fn cancel(instance: &Instance, deadline: Deadline) -> Result<bool, String> {
     let Some(mut upgrade) = Upgrade::from_directory(instance.data_directory())? else { return Ok(false) };
     undo(&Programs::of(instance, &upgrade, deadline), &mut upgrade)?;
     upgrade.change(instance, |upgrade| upgrade.forget())?;
@@ -283,14 +279,14 @@ pub(crate) fn cancel(instance: &Instance, deadline: Deadline) -> Result<bool, St
 }
 
 /// The new version's directories that hold anything, and would keep the next upgrade from beginning.
-pub(crate) fn directories_in_use(upgrade: &Upgrade) -> Vec<PathBuf> {
+pub fn directories_in_use(upgrade: &Upgrade) -> Vec<PathBuf> {
     let new = &upgrade.plan.new;
     let directories = [Some(new.data().to_owned()), Some(upgrade.work()), new.configuration(), upgrade.new_wal()];
     directories.into_iter().flatten().filter(|it| it.is_symlink() || !layout::entries(it).is_empty()).collect()
 }
 
 /// The same as [`cancel`], only while `pg_upgrade` has not worked on the old directory. Any server there is Pacemaker's then.
-pub(crate) fn cancel_if_untouched(instance: &Instance, deadline: Deadline) -> Result<(), String> {
+pub fn cancel_if_untouched(instance: &Instance, deadline: Deadline) -> Result<(), String> {
     match Upgrade::from_directory(instance.data_directory())? {
         Some(upgrade) if !upgrade.phase.allows_old_server() => {
             Err("an upgrade is unfinished here; run pgbaton upgrade --cancel on this node".to_owned())

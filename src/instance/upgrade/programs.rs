@@ -12,6 +12,7 @@ use crate::instance::Instance;
 use crate::instance::directories::lock;
 use crate::instance::directories::paths::resolve;
 use crate::instance::files::io::beside;
+use crate::instance::process::procfs::process_ids;
 use crate::instance::process::{environment, shutdown};
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::upgrade::checks::Database;
@@ -78,7 +79,7 @@ pub(super) struct Programs {
 }
 
 /// Where the programs' output goes. Root owns it.
-pub(crate) fn log_file(instance: &Instance) -> PathBuf {
+pub fn log_file(instance: &Instance) -> PathBuf {
     beside(instance.log_file(), ".upgrade")
 }
 
@@ -233,8 +234,7 @@ impl Programs {
                 && uid.as_ref().is_ok_and(|uid| crate::sys::runs_as(*pid, *uid))
                 && [&self.old, &self.new].iter().any(|instance| lock::is_ours(*pid, &instance.parameters.bindir))
         };
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter(is_left).collect()
+        process_ids().filter(is_left).collect()
     }
 
     /// Stops the server that a killed `pg_upgrade` has left on the old data.

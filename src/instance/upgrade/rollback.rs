@@ -26,7 +26,7 @@ use crate::sys::{Deadline, sync_filesystem_of};
 use crate::types::{Lsn, Position, Timeline};
 
 /// Where this node has the whole old data of that plan, if it has.
-pub(crate) fn whole_old_data(plan: &Plan) -> Result<Option<PathBuf>, String> {
+pub fn whole_old_data(plan: &Plan) -> Result<Option<PathBuf>, String> {
     let Some(upgrade) = Upgrade::from_directory(plan.old.data())?.filter(|it| it.plan.id == plan.id) else {
         return Ok(None);
     };
@@ -42,13 +42,13 @@ fn is_whole(kept: &Path) -> bool {
 }
 
 /// Where the WAL of that data ends, if that can be told.
-pub(crate) fn end_of(instance: &Instance, plan: &Plan, directory: &Path, deadline: Deadline) -> Option<Position> {
+pub fn end_of(instance: &Instance, plan: &Plan, directory: &Path, deadline: Deadline) -> Option<Position> {
     let old = with_layout(instance, &Layout { pgdata: directory.to_owned(), datadir: None, ..plan.old.clone() });
     reach::end_by_files(&old, &control::read(&old, deadline).ok()?, deadline).ok()?
 }
 
 /// What this node has of the new version. Its server may run.
-pub(crate) fn new_data(instance: &Instance, deadline: Deadline) -> NewData {
+pub fn new_data(instance: &Instance, deadline: Deadline) -> NewData {
     if data_directory::major_version(instance).is_none() {
         return NewData::Missing;
     }
@@ -57,7 +57,7 @@ pub(crate) fn new_data(instance: &Instance, deadline: Deadline) -> NewData {
 
 /// Refuses if the new database could not be kept aside, as with a tablespace that it has got on a mount point. Once the
 /// old paths are written, neither version would start.
-pub(crate) fn refuse_unmovable(new: &Instance) -> Result<(), String> {
+pub fn refuse_unmovable(new: &Instance) -> Result<(), String> {
     let home = resolve(new.data_directory());
     if !layout::is_in_use(&home) {
         return Ok(());
@@ -96,7 +96,7 @@ fn changes_rows(manager: &str, record: &str) -> bool {
 }
 
 /// For a start with the old paths. `is_rolled_back` tells by a plan's ID whether they are meant. Each step can be repeated.
-pub(crate) fn before_start(
+pub fn before_start(
     instance: &Instance,
     is_rolled_back: impl FnOnce(u64) -> bool,
     deadline: Deadline,

@@ -19,13 +19,13 @@ const MOST_BYTES: u64 = 128 << 20;
 const STATISTICS: [&str; 8] = ["2619", "2696", "2840", "2841", "3429", "3430", "3431", "3433"];
 
 /// How many transactions clients have committed or prepared from this position on, which is the start of a record.
-pub(crate) fn of_clients_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<usize, String> {
+pub fn of_clients_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<usize, String> {
     let tally = tally_since(instance, since, deadline)?;
     Ok(usize::try_from(tally.commits).unwrap_or(usize::MAX))
 }
 
 /// The same, and whether one of them has shown not to wait for a standby.
-pub(crate) fn tally_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<Tally, String> {
+pub fn tally_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<Tally, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
     let Position { timeline, end } = reach::end_by_files(instance, &control, deadline)?.ok_or("there is no WAL")?;
     let fork = timelines::lineage_of(instance, timeline).map_err(|error| error.to_string())?.last().begin;

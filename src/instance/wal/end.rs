@@ -42,9 +42,6 @@ impl Begin {
 }
 
 /// The end of the WAL in `pg_wal`. `None` when there is nothing from `begin` on.
-///
-/// # Errors
-/// When the directory or a segment cannot be read.
 pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Option<Position>> {
     let segments = segments(pg_wal, kind.segment_size)?;
     let mut best = None;
@@ -64,9 +61,6 @@ pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Resul
 
 /// Gives `read` the files of one timeline history. An unreadable page counts as missing, as in recovery
 /// (`XLogPageRead`).
-///
-/// # Errors
-/// When the directory cannot be read.
 pub(super) fn with_files<T>(
     pg_wal: &Path,
     history: &History,
@@ -80,9 +74,6 @@ pub(super) fn with_files<T>(
 /// timeline's file reaches at least as far. A receiver requests that segment from its start, into a zeroed file.
 /// Recovery prefers that file (`XLogFileReadAnyTLI`) and cannot continue on the parent timeline where it ends
 /// ("previous recovered WAL file came from timeline", `WaitForWALToBecomeAvailable` in xlogrecovery.c).
-///
-/// # Errors
-/// When the directory or a segment cannot be read.
 pub(super) fn first_segment_in_part(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Option<PathBuf>> {
     let mut segments = segments(pg_wal, kind.segment_size)?;
     let younger = timelines(pg_wal, &segments, begin, kind.segment_size);

@@ -13,9 +13,6 @@ use crate::sys::Deadline;
 
 /// Renames that segment so that PostgreSQL ignores it and fetches it again. The parent timeline's file has everything
 /// in it. Returns the new name, or `None` if there is no such file.
-///
-/// # Errors
-/// When the WAL cannot be read, or the file cannot be renamed.
 pub fn set_first_segment_aside(
     instance: &Instance,
     control: &ControlData,

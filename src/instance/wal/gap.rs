@@ -49,7 +49,6 @@ pub(in crate::instance) fn unless_broken(
 
 /// Why a promotion would not reach `until`, with `to_replay` bytes left to replay. All of them are read, if there is
 /// time.
-#[must_use]
 pub fn why_short_of(instance: &Instance, until: Position, to_replay: u64, deadline: Deadline) -> Option<String> {
     if to_replay <= NEXT {
         return None;
@@ -60,7 +59,6 @@ pub fn why_short_of(instance: &Instance, until: Position, to_replay: u64, deadli
 }
 
 /// The end of the WAL beyond a break at `end`, or at the start of recovery if there is no WAL from there on.
-#[must_use]
 pub fn beyond_break(
     instance: &Instance,
     end: Option<Lsn>,

@@ -33,9 +33,6 @@ use crate::types::{History, Lsn, Position, Stretch, Timeline};
 const TEXT: &str = "1\t0/1\tnumber kept free by pgbaton\n";
 
 /// Writes placeholders, so that PostgreSQL considers these timelines used.
-///
-/// # Errors
-/// When a file cannot be made.
 pub fn write_placeholders(instance: &Instance, timelines: &[Timeline], deadline: Deadline) -> Result<(), AsOwnerError> {
     if timelines.is_empty() {
         return Ok(());
@@ -48,13 +45,13 @@ pub fn write_placeholders(instance: &Instance, timelines: &[Timeline], deadline:
     )
 }
 
-pub(crate) fn number_of(name: &str) -> Option<u32> {
+pub fn number_of(name: &str) -> Option<u32> {
     let number = name.strip_suffix(".history").filter(|number| number.len() == 8)?;
     u32::from_str_radix(number, 16).ok()
 }
 
 /// Whether a history file is a placeholder, possibly half-written.
-pub(crate) fn is_placeholder(path: &Path) -> bool {
+pub fn is_placeholder(path: &Path) -> bool {
     read_small(path).is_ok_and(|text| TEXT.starts_with(&text))
 }
 
@@ -69,9 +66,6 @@ fn write_placeholder(wal: &Path, timeline: Timeline) -> io::Result<()> {
 }
 
 /// Removes the misleading history files and returns their paths. The server fetches again any that it needs.
-///
-/// # Errors
-/// When the WAL cannot be read, or a file cannot be removed.
 pub fn remove_misleading_histories(
     instance: &Instance,
     control: &ControlData,
@@ -88,7 +82,6 @@ pub fn remove_misleading_histories(
 
 /// The starts of the timelines newer than `own` whose history files the instance has. The server targets one of them,
 /// or did.
-#[must_use]
 pub fn younger_timelines(instance: &Instance, own: Timeline) -> Vec<Stretch> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let found = histories(&pg_wal).unwrap_or_default().into_iter();
@@ -98,7 +91,6 @@ pub fn younger_timelines(instance: &Instance, own: Timeline) -> Vec<Stretch> {
 
 /// The history that a server of this `age` has fetched as its target, until it begins its recovery and writes the control
 /// file (`StartupXLOG`). It fetches the file anew with each attempt to find its checkpoint.
-#[must_use]
 pub fn target_before_recovery(instance: &Instance, age: Duration) -> Option<History> {
     let data = instance.data_directory();
     unchanged_for(&data.join("global/pg_control")).filter(|unchanged| *unchanged >= age)?;
@@ -143,12 +135,6 @@ fn misleading(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Vec<PathBuf
     let away = younger.into_iter().take_while(|(timeline, _)| !leads_there(*timeline));
     Ok(away.map(|(_, name)| pg_wal.join(name)).collect())
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::archive::{
-    archive_history, leave_history_to_archive, list, remove_archived_mark, set_history_aside,
-};
 
 #[cfg(test)]
 mod tests {

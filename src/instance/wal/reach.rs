@@ -18,7 +18,6 @@ use crate::types::{Lsn, Position, Timeline};
 
 /// Whether a server has been started on this directory since it was rewound or cloned, and may have replayed something. PostgreSQL
 /// renames `backup_label` before it replays the first record (`InitWalRecovery`, and `StartupXLOG` before 15).
-#[must_use]
 pub fn has_begun_to_recover(instance: &Instance) -> bool {
     std::fs::symlink_metadata(instance.data_directory().join("backup_label")).is_err()
 }
@@ -36,9 +35,6 @@ pub(in crate::instance) fn end_from(
 }
 
 /// The end of the WAL that this stopped instance would replay. `None` when it has none.
-///
-/// # Errors
-/// When the WAL cannot be read.
 pub fn end_by_files(
     instance: &Instance,
     control: &ControlData,
@@ -48,9 +44,6 @@ pub fn end_by_files(
 }
 
 /// The WAL of this stopped instance, including its end.
-///
-/// # Errors
-/// When there is none, or it cannot be read.
 pub fn whole_wal(instance: &Instance, control: &ControlData, deadline: Deadline) -> Result<OwnWal, String> {
     let none = || format!("there is no WAL from {} on, where the recovery begins", control.redo);
     let Position { timeline, end } = end_by_files(instance, control, deadline)?.ok_or_else(none)?;
@@ -67,9 +60,6 @@ fn end_in_files(instance: &Instance, begin: Begin, kind: Kind, deadline: Deadlin
 
 /// The end of the WAL of a recovering instance, and how far it has replayed. Whether that is enough for consistency is
 /// not checked.
-///
-/// # Errors
-/// When its files cannot be read.
 pub fn recovery_by_files(instance: &Instance, deadline: Deadline) -> Result<(Lsn, Lsn), String> {
     let control = control::read(instance, deadline).map_err(|e| e.to_string())?;
     let end = end_by_files(instance, &control, deadline)?.map_or(control.redo, |found| found.end);
@@ -87,7 +77,6 @@ pub(in crate::instance) fn segment_by_title(instance: &Instance, segment_size: u
 }
 
 /// Whether a server that is starting becomes a standby: otherwise it may take writes by itself once it has recovered.
-#[must_use]
 pub fn recovers_as_standby(instance: &Instance) -> bool {
     instance.data_directory().join("standby.signal").is_file()
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::types::{Lsn, Timeline};
 
 /// The names in a directory of WAL files, in no order. An entry that cannot be read is left out.
-pub(crate) fn file_names(directory: &Path) -> io::Result<Vec<String>> {
+pub fn file_names(directory: &Path) -> io::Result<Vec<String>> {
     let entries = fs::read_dir(directory)?.collect::<io::Result<Vec<_>>>()?;
     Ok(entries.iter().filter_map(|entry| entry.file_name().into_string().ok()).collect())
 }

@@ -32,9 +32,6 @@ pub enum WalError {
 }
 
 /// The WAL of the instance without its end, which is expensive to find.
-///
-/// # Errors
-/// When the history file is missing or damaged.
 pub fn own_wal(instance: &Instance, control: &ControlData, deadline: Deadline) -> Result<OwnWal, WalError> {
     let timeline = youngest_timeline(instance, control);
     let history = history_of(instance, timeline, control.segment_size, deadline)?;
@@ -42,9 +39,6 @@ pub fn own_wal(instance: &Instance, control: &ControlData, deadline: Deadline) -
 }
 
 /// The history of a timeline by its file, with the id of the promotion that made it.
-///
-/// # Errors
-/// When its file is missing or damaged.
 pub fn history_of(
     instance: &Instance,
     timeline: Timeline,
@@ -59,7 +53,6 @@ pub fn history_of(
 /// Adds the promotion ids of the timelines newer than `since`, as far as the WAL still has them. A primary that never
 /// ran a monitor has put none on record, and an administrator may have created another timeline with the same number
 /// and fork.
-#[must_use]
 pub fn with_ids_since(
     instance: &Instance,
     history: History,
@@ -77,16 +70,12 @@ pub fn with_ids_since(
 }
 
 /// Like [`history_of`], from the file alone and without the promotion id.
-///
-/// # Errors
-/// When its file is missing or damaged.
 pub fn lineage_of(instance: &Instance, timeline: Timeline) -> Result<History, WalError> {
     read_history(&instance.data_directory().join("pg_wal"), timeline)
 }
 
 /// Whether this timeline was created by a server that was targeting another one at that moment: see
 /// [`History::of_file`].
-#[must_use]
 pub fn has_unreached_parent(instance: &Instance, timeline: Timeline) -> bool {
     let written = read_history_by(History::as_written, &instance.data_directory().join("pg_wal"), timeline);
     written.is_ok_and(|history| history.names_unreached_parent())
@@ -156,7 +145,6 @@ pub(in crate::instance) fn waldump_record(
 
 /// The newest timeline with WAL that a recovery would read. Preallocated segments carry the timeline that was current
 /// when they were created.
-#[must_use]
 pub fn youngest_timeline(instance: &Instance, control: &ControlData) -> Timeline {
     let pg_wal = instance.data_directory().join("pg_wal");
     let first = control.redo.segment_at(control.segment_size);

@@ -25,11 +25,7 @@ use crate::sys::{Deadline, Pace, replace_atomically};
 use crate::types::{Position, Timeline};
 
 /// Where such a record begins, if the instance's WAL ends with one.
-pub(crate) fn find(
-    instance: &Instance,
-    control: &ControlData,
-    deadline: Deadline,
-) -> Result<Option<Position>, AsOwnerError> {
+pub fn find(instance: &Instance, control: &ControlData, deadline: Deadline) -> Result<Option<Position>, AsOwnerError> {
     let (pg_wal, begin, kind) = (instance.data_directory().join("pg_wal"), Begin::of(control), Kind::of(control));
     let look = move || -> io::Result<_> {
         let end = end_of_files(&pg_wal, begin, kind)?.ok_or(io::ErrorKind::NotFound)?;
@@ -70,14 +66,14 @@ fn name(at: Position, segment_size: u64) -> io::Result<String> {
 }
 
 /// Whether the instance has the first segment of the timeline `next`, in which the record is not.
-pub(crate) fn has_first_segment(instance: &Instance, (fork, next): (Position, Timeline), segment_size: u64) -> bool {
+pub fn has_first_segment(instance: &Instance, (fork, next): (Position, Timeline), segment_size: u64) -> bool {
     let first = name(Position { timeline: next, ..fork }, segment_size);
     first.is_ok_and(|name| instance.data_directory().join("pg_wal").join(name).exists())
 }
 
 /// Gives a stopped instance these history files, and the first segment of the timeline `next` up to the `fork`. After
 /// each step it is as if a WAL receiver had been interrupted there.
-pub(crate) fn begin_timeline(
+pub fn begin_timeline(
     instance: &Instance,
     (fork, next): (Position, Timeline),
     histories: Vec<(Timeline, String)>,

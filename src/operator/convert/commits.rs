@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::cluster::cib::Cib;
-use crate::cluster::xml::Element;
 use crate::instance::Instance;
 use crate::instance::files::{data_directory, settings};
 use crate::ocf::ADVISED;
@@ -12,6 +11,7 @@ use crate::policy::convert::{Commits, SyncChoice};
 use crate::policy::overview::definition::Definition;
 use crate::policy::sync::checks::{complaint_of_instance, complaint_of_name};
 use crate::sys::Deadline;
+use crate::types::Element;
 use crate::types::{NodeName, Role, SyncMode, for_shell, split_words};
 
 const SETTING: &str = "synchronous_standby_names";

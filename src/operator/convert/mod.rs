@@ -9,7 +9,6 @@ use super::layout;
 use super::options::Options;
 use super::output::{Output, Tone, complain};
 use crate::cluster::cib::{Cib, Index};
-use crate::cluster::xml::Element;
 use crate::cluster::{address, scheduler};
 use crate::ocf::ADVISED;
 use crate::policy::convert::{self, Agent, Commits, Fate, SyncChoice, afterwards, fate};
@@ -17,6 +16,7 @@ use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::Presence;
 use crate::survey::snapshot::{Snapshot, Unavailable};
+use crate::types::Element;
 use crate::types::{NodeName, Score, SyncMode, excerpt, for_shell, is_true};
 
 /// Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton

@@ -7,7 +7,7 @@ use crate::operator::absence::{Examined, Resources};
 use crate::operator::output::Tone;
 use crate::operator::{change, course};
 use crate::survey::overview::ask;
-use crate::types::{NodeTask, span};
+use crate::types::{Task, span};
 
 /// How long the example's HAProxy takes to notice a failing check.
 const NOTICED: Duration = Duration::from_secs(5);
@@ -29,7 +29,7 @@ pub(super) fn send_away(resources: &Resources, grace: Duration) -> Vec<String> {
     };
     out.step(&format!("taking {node} out of the health checks"));
     for Examined { context, .. } in serving(resources) {
-        let task = NodeTask::Drain { seconds: (grace + MARGIN).as_secs() };
+        let task = Task::Drain { seconds: (grace + MARGIN).as_secs() };
         if let Err(error) = change::order(context, node, task, change::ANSWERS) {
             warn(format!("{node} passes the health checks until its server stops: {error}"));
         }
@@ -51,7 +51,7 @@ pub(super) fn let_in(resources: &Resources) {
     let node = resources.node();
     for Examined { context, .. } in serving(resources) {
         context.out.step(&format!("putting {node} back into the health checks"));
-        if let Err(error) = change::order(context, node, NodeTask::Drain { seconds: 0 }, change::ANSWERS) {
+        if let Err(error) = change::order(context, node, Task::Drain { seconds: 0 }, change::ANSWERS) {
             let text = format!("{node} may fail the health checks for some minutes: {error}");
             context.out.labelled(Tone::Warning, "warn  ", &text);
         }

@@ -19,7 +19,7 @@ use super::site;
 use crate::cluster::{corosync, reports, zones};
 use crate::instance::{Following, Instance, Receiver, Sending};
 use crate::policy::lag::ReplayLags;
-use crate::survey::monitoring::{Readings, metrics_with_lags};
+use crate::survey::monitoring::{Readings, metrics};
 use crate::survey::snapshot::is_root;
 use crate::sys::{now, replace_atomically, write_new};
 use crate::types::{Lsn, NodeName, Role};
@@ -64,7 +64,7 @@ fn collect(options: &Options, file: Option<&Path>) -> Result<(Context, Vec<Sampl
     // These first, since they may take seconds, and the role must be fresh.
     let of_warnings = warnings::still_valid(&before, &context.definition.resource, now().into())
         .unwrap_or_else(|| warnings::compute(&context, instance.clone()));
-    let (readings, lags) = metrics_with_lags(instance, options.deadline(3));
+    let (readings, lags) = metrics(instance, options.deadline(3));
     let mut samples = of_this_node(&readings, kept_bytes(&context));
     let of_site = site::report::gauges(&context).into_iter();
     samples.extend(of_site.map(|(name, help, value)| Sample { name, help, labels: Vec::new(), value }));

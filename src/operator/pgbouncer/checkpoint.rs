@@ -27,7 +27,7 @@ pub(in crate::operator) fn request(context: &Context, primary: &NodeName, wait: 
     context.out.step(&format!("asking {primary} for a checkpoint"));
     pgbouncer::set_checkpoint(cluster, Some(Checkpoint::Asked), limit())?;
     if !follow(interval + NOTICING, || Ok(stage()? != Some(Checkpoint::Asked))) && !course::is_interrupted() {
-        let text = format!("{primary} has not begun it, so clients may wait longer; is its pgbaton an older one?");
+        let text = format!("{primary} has not begun it, so clients may wait longer; see its log");
         context.out.labelled(Tone::Warning, "warn  ", &text);
         return Ok(pgbouncer::set_checkpoint(cluster, None, limit())?);
     }

@@ -105,7 +105,7 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
     }
     // Clients are still served meanwhile.
     cluster::controllers::await_after_property();
-    // The monitors start one too, unless they are off or of an earlier release.
+    // The monitors start one too, unless they are off.
     let _ = start_own_command(&["pgbouncer", "resume", "--resource", resource]);
     Ok(resumer)
 }

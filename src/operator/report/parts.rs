@@ -3,13 +3,14 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::cluster::cib::{Cib, ON_DISK};
+use crate::cluster::ON_DISK;
+use crate::cluster::cib::Cib;
 use crate::cluster::redaction;
 use crate::instance::Instance;
 use crate::instance::files::{control, translations};
 use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
-use crate::policy::log_time::{Calendar, offset_in};
+use crate::policy::log_time::Calendar;
 use crate::policy::overview::facts::Source;
 use crate::policy::secrets::Secrets;
 use crate::policy::server_messages::Known;
@@ -157,11 +158,7 @@ impl Report {
     fn add_versions(&mut self, instances: &[(String, Instance)]) {
         let system = read_text("/etc/os-release").unwrap_or_default();
         let system = system.lines().find_map(|line| line.strip_prefix("PRETTY_NAME=")).unwrap_or_default();
-        let mut programs = vec![
-            Program::new("uname").arg("-srm"),
-            Program::new("pacemakerd").arg("--version"),
-            Program::new("corosync").arg("-v"),
-        ];
+        let mut programs = vec![Program::new("pacemakerd").arg("--version"), Program::new("corosync").arg("-v")];
         for (_, instance) in instances {
             programs.extend(
                 instance
@@ -170,6 +167,10 @@ impl Report {
             );
         }
         let mut text = format!("pgbaton {VERSION}\n{}\n", system.trim_matches('"'));
+        if let Ok(kernel) = nix::sys::utsname::uname() {
+            let words = [kernel.sysname(), kernel.release(), kernel.machine()];
+            text += &format!("{}\n", words.join(" ".as_ref()).display());
+        }
         for program in programs {
             let version = program.run(Deadline::after(PART / 4)).unwrap_or_else(|error| error.to_string());
             text = format!("{text}{}\n", version.lines().next().unwrap_or_default());
@@ -226,8 +227,7 @@ impl Report {
     }
 
     fn add_log(&mut self, name: &str, instance: Option<&Instance>, read: impl FnOnce(Span) -> Log + Send + 'static) {
-        let local = calendar::read("now", None);
-        let offset = local.and_then(|it| offset_in(&it.text[it.text.rfind(['+', '-'])?..])).unwrap_or(0);
+        let offset = calendar::local_offset();
         let (calendar, user) = (Calendar { now: now().into(), offset }, instance.and_then(|it| it.owner().ok()));
         let span = Span { times: self.times.clone(), calendar, user, deadline: Deadline::after(PART), known: None };
         let Some(log) = in_time(Deadline::after(PART * 2), move || read(span)) else {

@@ -12,7 +12,7 @@ use crate::operator::time;
 use crate::policy::overview::facts::Overview;
 use crate::policy::restore::{Target, missed_end};
 use crate::survey::overview::ask;
-use crate::sys::calendar::{ZonedTime, is_zone};
+use crate::sys::calendar::{self, ZonedTime};
 use crate::sys::now;
 use crate::types::{Moment, Rejoin, Timeline, excerpt, quoted, span};
 
@@ -60,7 +60,7 @@ fn resolve(run: &Run<'_>, text: &str) -> Result<String, Error> {
             time.text
         )));
     }
-    let zone = restore::time_zone(&run.instance).filter(|zone| is_zone(zone));
+    let zone = restore::time_zone(&run.instance).filter(|zone| calendar::zone(zone).is_some());
     let for_server = zone.as_ref().and_then(|zone| time::earlier(text, Some(zone)));
     if let Some((zone, other)) =
         zone.zip(for_server).filter(|(_, it)| it.since_epoch.abs_diff(time.since_epoch) > SAME_TIME)
@@ -78,7 +78,7 @@ fn resolve(run: &Run<'_>, text: &str) -> Result<String, Error> {
     Ok(time.text)
 }
 
-/// PostgreSQL knows far more abbreviations of zones than date(1).
+/// PostgreSQL knows far more abbreviations of zones than pgbaton.
 fn as_read_by_server(run: &Run<'_>, text: &str) -> Option<ZonedTime> {
     if !time::is_for_server(text) {
         return None;

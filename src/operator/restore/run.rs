@@ -11,7 +11,6 @@ use crate::operator::context::Context;
 use crate::operator::course::{self};
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::options::Options;
-use crate::operator::output::text;
 use crate::operator::{change, held};
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
@@ -170,7 +169,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn done(&self, outcome: &str, state: Option<&State>) -> Exit {
-        let kept = text(state.and_then(|state| state.kept.as_deref()).map(std::path::Path::display));
+        let kept = state.and_then(|state| state.kept.as_deref()).map(|kept| kept.display().to_string());
         self.context.json("restore", json!({"outcome": outcome, "kept": kept}));
         Exit::Done
     }

@@ -184,7 +184,9 @@ impl Plan<'_> {
                 _ if file.starts_with(&directory) && self.wish.identity.is_some() => continue,
                 Err(_) if file.starts_with(&directory) => "is missing here; give --tls-cert, --tls-key and --tls-ca",
                 Err(_) => "is missing here; install this node's own",
-                Ok(_) if !self.server.passes_test("-r", file) => "postgres cannot read here; correct its permissions",
+                Ok(_) if !self.server.may(nix::unistd::AccessFlags::R_OK, file) => {
+                    "postgres cannot read here; correct its permissions"
+                }
                 Ok(found)
                     if file == self.primary.key && found.mode() & if found.uid() == 0 { 0o037 } else { 0o077 } != 0 =>
                 {
@@ -233,7 +235,7 @@ impl Plan<'_> {
 
     fn check_room(&self) -> Result<(), Error> {
         let Description { data, bytes, .. } = &self.primary;
-        if is_fixed(data) && !self.server.passes_test("-O", data) {
+        if is_fixed(data) && !data.metadata().is_ok_and(|found| found.uid() == self.server.owner.uid()) {
             let data = data.display();
             return Err(refused(format!("{data} is a mount point or a link, and is not postgres's own; chown it")));
         }

@@ -22,7 +22,6 @@ use super::{existing, sbd, standbys, takeover};
 use crate::cluster::address::ips_of_primary;
 use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
-use crate::cluster::xml::Element;
 use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
@@ -30,6 +29,7 @@ use crate::policy::listening;
 use crate::policy::setup::commits::Commits;
 use crate::policy::setup::configuration::FOR_SEVERAL_HOSTS;
 use crate::sys::Program;
+use crate::types::Element;
 use crate::types::{Conninfo, NodeName, SyncMode, listed};
 
 const NEXT: &str = "Next: pgbaton hba add to admit them, and on every node: pgbaton doctor";

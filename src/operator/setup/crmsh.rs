@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use super::files;
 use super::foundation::{Equipment, Foundation};
 use super::links::Links;
 use super::machine::{self, COROSYNC_CONF};
@@ -86,9 +87,7 @@ pub(super) fn runs_sbd(node: &NodeName, here: &NodeName) -> bool {
 }
 
 fn write(runner: &Runner, text: &str) -> Result<(), Error> {
-    let new = format!("{COROSYNC_CONF}.new");
-    runner.run("write Corosync's configuration", Call::of("install -m 644 /dev/stdin").arg(&new).input(text))?;
-    runner.run("put that file in place", Call::of("mv").args([&new, COROSYNC_CONF]))
+    runner.run("write Corosync's configuration", files::write(COROSYNC_CONF, 0o644, text))
 }
 
 fn reconfigure(runner: &Runner, text: &str, others: &[&NodeName]) -> Result<(), Error> {
@@ -149,7 +148,7 @@ fn sbd_file(sbd: &Sbd) -> String {
 }
 
 fn enable_sbd(runner: &Runner, node: &NodeName, here: &NodeName, file: &str) -> Result<(), Error> {
-    let enable = format!("install -m 644 /dev/stdin {} && systemctl enable sbd", sbd::file());
+    let enable = format!("cat >{} && systemctl enable sbd", sbd::file());
     runner.run(&format!("enable SBD on {node}"), on(node, here, &enable).input(&file_for(file, node)))
 }
 

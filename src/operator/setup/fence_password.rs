@@ -10,11 +10,11 @@ use std::path::Path;
 use super::machine::{self, Belonging, has_program};
 use super::runner::soon;
 use super::secrets;
-use crate::cluster::xml::Element;
 use crate::operator::error::{Error, refused};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::corosync::{KEY, uses_key};
 use crate::sys::{MemoryFile, Program};
+use crate::types::Element;
 
 /// It takes the first line of its input as the passphrase. The key is binary, so that line is its digest.
 const CIPHER: &str = "openssl enc -aes-256-cbc -pbkdf2 -a -A -pass stdin";

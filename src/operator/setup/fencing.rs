@@ -6,13 +6,13 @@ use super::resources::{self, Addition, RECOVERY, ban, monitored, set};
 use super::runner::{Call, Runner, soon};
 use super::{sbd, secrets};
 use crate::cluster::cib::Cib;
-use crate::cluster::xml::Element;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::secrets::is_secret;
 use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, missing_levels};
 use crate::sys::Program;
+use crate::types::Element;
 use crate::types::{NodeName, excerpt, is_true, joined, listed};
 
 const SBD_AGENT: &str = "fence_sbd";

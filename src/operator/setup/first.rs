@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::adoption::{self, Found};
 use super::duties::{self, Duties};
+use super::files;
 use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
@@ -342,7 +343,7 @@ pub(super) fn configure(
     server.edit(runner, &hba, rules, |before| [rules.as_bytes(), &without_lines(before, &earlier)].concat())?;
 
     if !includes_conf_d(server)? {
-        runner.run("create conf.d", Call::by(&server.owner, "mkdir").arg("-p").arg(server.conf_d()))?;
+        runner.run("create conf.d", files::make_directory(&server.owner, &server.conf_d()))?;
         server.edit(runner, &server.paths.config, INCLUDE, |before| [before, b"\n", INCLUDE.as_bytes()].concat())?;
     } else if server.paths.exists() && !reads_shared_settings_last(&super::server::read(server, &server.paths.config)?)
     {

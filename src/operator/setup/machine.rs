@@ -6,9 +6,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
+use super::files;
 use super::runner::{Call, Runner, soon};
 use super::secrets;
-use crate::cluster::cib::{self, Cib};
+use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
 use crate::instance::files::entry;
 use crate::operator::error::{Error, refused};
@@ -97,7 +98,7 @@ pub(super) fn restore_labels(runner: &Runner, directory: &Path) -> Result<(), Er
 
 /// The configuration as Pacemaker has last saved it here.
 pub(super) fn saved_cib() -> Option<Cib> {
-    Cib::parse(&std::fs::read_to_string(cib::ON_DISK).ok()?)
+    Cib::parse(&std::fs::read_to_string(crate::cluster::ON_DISK).ok()?)
 }
 
 /// Empty without a cluster.
@@ -140,7 +141,8 @@ pub(super) fn belonging() -> Result<Belonging, Error> {
     }
     let addresses: Vec<_> =
         text.lines().filter_map(|line| line.trim().strip_prefix("ring0_addr:")).map(str::trim).collect();
-    let is_unused = Cib::parse(&text_or_nothing(cib::ON_DISK)?).is_none_or(|cib| cib.root.all("primitive").is_empty());
+    let is_unused =
+        Cib::parse(&text_or_nothing(crate::cluster::ON_DISK)?).is_none_or(|cib| cib.root.all("primitive").is_empty());
     Ok(if addresses == ["127.0.0.1"] && is_unused { Belonging::Sample } else { Belonging::Real })
 }
 
@@ -202,7 +204,7 @@ impl Machine {
             )?;
             runner.run("remove its empty CIB", Call::of("find /var/lib/pacemaker/cib -type f -delete"))?;
             let aside = format!("{COROSYNC_CONF}.before-pgbaton");
-            runner.run("set its configuration aside", Call::of("mv").args([COROSYNC_CONF, &aside]))?;
+            runner.run("set its configuration aside", files::rename(COROSYNC_CONF, &aside))?;
         }
         if let Some(password) = &self.password {
             let set = Call::of("chpasswd").secret_input(Some(password), |it| format!("hacluster:{it}\n"));
@@ -211,13 +213,13 @@ impl Machine {
             runner.run("start pcsd", Call::of("systemctl enable --now pcsd"))?;
         }
         if let Some(executable) = &self.executable_for_entry {
-            let install = Call::of("install -D -m 755 /dev/stdin").arg(entry::ENTRY);
-            runner.run("let Pacemaker find the agent", install.input(&entry::text_for(executable)))?;
+            let install = files::write(entry::ENTRY, 0o755, &entry::text_for(executable));
+            runner.run("let Pacemaker find the agent", install)?;
         }
         for (unit, text, title) in DROP_INS {
             let path = format!("/etc/systemd/system/{unit}.service.d/pgbaton.conf");
             if text_or_nothing(&path)?.is_empty() {
-                runner.run(title, Call::of("install -D -m 644 /dev/stdin").arg(&path).input(text))?;
+                runner.run(title, files::write(&path, 0o644, text))?;
             }
         }
         runner.run("reload systemd", Call::of("systemctl daemon-reload"))

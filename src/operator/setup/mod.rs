@@ -15,6 +15,7 @@ mod existing;
 mod fence_password;
 mod fencing;
 mod fetching;
+mod files;
 mod first;
 mod foundation;
 mod links;

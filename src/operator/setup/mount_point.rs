@@ -1,12 +1,15 @@
 //! A data directory that cannot be renamed gets its copy entry by entry. `PG_VERSION` leaves first and comes last, so a
 //! directory that has it is complete.
 
-use std::fs;
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use nix::sys::statvfs::statvfs;
 
+use super::files;
 use super::runner::{Call, Runner};
 use super::server::Server;
 use crate::instance::files::layout::entries;
@@ -62,7 +65,10 @@ pub(super) fn empty(runner: &Runner, server: &Server, aside: &Path) -> Result<()
     }
     present.sort_by_key(|path| !path.ends_with(VERSION));
     let step = format!("keep what is there as {}", aside.display());
-    runner.run(&format!("create {}", aside.display()), Call::by(&server.owner, "mkdir").arg("-m700").arg(aside))?;
+    let mkdir = Call::by(&server.owner, "mkdir").arg("-m700").arg(aside);
+    let make = files::by(&server.owner, mkdir, aside, |aside| DirBuilder::new().mode(0o700).create(aside));
+    runner.run(&format!("create {}", aside.display()), make)?;
+    // Between two volumes it takes `mv`, which copies with owners, links and labels.
     let cure = "what was moved is in that directory; make room there, or move the rest elsewhere";
     runner.run(&step, Call::by(&server.owner, "mv").arg("-t").arg(aside).args(present).cured_by(cure))
 }
@@ -70,11 +76,35 @@ pub(super) fn empty(runner: &Runner, server: &Server, aside: &Path) -> Result<()
 /// Moves the finished copy up.
 pub(super) fn fill(runner: &Runner, server: &Server, unfinished: &Path) -> Result<(), Error> {
     let (data, as_owner) = (&server.paths.data, |program| Call::by(&server.owner, program));
-    runner.run("give the directory the copy's mode", as_owner("chmod").arg("--reference").args([unfinished, data]))?;
+    let step = |title, call, work: fn(&Path, &Path) -> io::Result<()>| {
+        let data = data.clone();
+        runner.run(title, files::by(&server.owner, call, unfinished, move |copy| work(copy, &data)))
+    };
+    step(
+        "give the directory the copy's mode",
+        as_owner("chmod").arg("--reference").args([unfinished, data]),
+        |copy, data| fs::set_permissions(data, fs::metadata(copy)?.permissions()),
+    )?;
     let all_but = as_owner("find").arg(unfinished).args(ALL).args(["!", "-name", VERSION]);
-    runner.run("put the copy in place", all_but.args(["-exec", "mv", "-t"]).arg(data).args(["{}", "+"]))?;
+    step(
+        "put the copy in place",
+        all_but.args(["-exec", "mv", "-t"]).arg(data).args(["{}", "+"]),
+        move_all_but_version,
+    )?;
     if runner.is_dry() || !server.paths.exists() {
-        runner.run("complete it", as_owner("mv").arg("-t").args([data, &unfinished.join(VERSION)]))?;
+        step("complete it", as_owner("mv").arg("-t").args([data, &unfinished.join(VERSION)]), |copy, data| {
+            fs::rename(copy.join(VERSION), data.join(VERSION))
+        })?;
     }
-    runner.run("remove the copy's empty directory", as_owner("rmdir").arg(unfinished))
+    step("remove the copy's empty directory", as_owner("rmdir").arg(unfinished), |copy, _| fs::remove_dir(copy))
+}
+
+fn move_all_but_version(copy: &Path, data: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(copy)? {
+        let name = entry?.file_name();
+        if name != VERSION {
+            fs::rename(copy.join(&name), data.join(&name))?;
+        }
+    }
+    Ok(())
 }

@@ -8,12 +8,12 @@ use super::runner::{Call, Runner};
 use crate::cluster::Cluster;
 use crate::cluster::cib::Cib;
 use crate::cluster::scores::score_name;
-use crate::cluster::xml::Element;
 use crate::ocf::ADVISED;
 use crate::operator::error::{Error, refused};
 use crate::policy::doctor::facts::Placement;
 use crate::policy::overview::moves::joining_ban_id;
-use crate::types::{NodeName, for_xml};
+use crate::types::Element;
+use crate::types::NodeName;
 
 /// On each resource instead of in the defaults, which may be those of other resources too.
 pub(super) const RECOVERY: [(&str, &str); 3] =
@@ -78,17 +78,7 @@ impl Addition {
         if !self.levels.is_empty() {
             sections.push(section("fencing-topology", &self.levels));
         }
-        indented(&section("cib", &[section("configuration", &sections)]), "")
-    }
-}
-
-fn indented(element: &Element, indent: &str) -> String {
-    let attributes: Vec<_> =
-        element.attributes().iter().map(|(name, it)| format!(" {name}=\"{}\"", for_xml(it))).collect();
-    let (tag, attributes, deeper) = (&element.tag, attributes.concat(), format!("{indent} "));
-    match element.children.iter().map(|child| indented(child, &deeper)).collect::<String>().as_str() {
-        "" => format!("{indent}<{tag}{attributes}/>\n"),
-        children => format!("{indent}<{tag}{attributes}>\n{children}{indent}</{tag}>\n"),
+        format!("{:#}", section("cib", &[section("configuration", &sections)]))
     }
 }
 

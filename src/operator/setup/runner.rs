@@ -40,6 +40,8 @@ pub(super) struct Call {
     shows_progress: bool,
     deadline: Option<Deadline>,
     cure: Option<&'static str>,
+    /// Does what the program would, which is then only printed.
+    instead: Option<Box<dyn Fn() -> io::Result<()>>>,
 }
 
 impl Call {
@@ -90,6 +92,10 @@ impl Call {
         Call { deadline: Some(deadline), ..self }
     }
 
+    pub(super) fn done_by(self, work: impl Fn() -> io::Result<()> + 'static) -> Self {
+        Call { instead: Some(Box::new(work)), ..self }
+    }
+
     fn line(&self) -> String {
         match &self.owner {
             Some(owner) => as_user(owner.name(), &self.words),
@@ -99,6 +105,9 @@ impl Call {
 
     /// Runs it, dry run or not. The error has the end of its output.
     pub(super) fn execute(&self, out: Output) -> Result<(), String> {
+        if let Some(work) = &self.instead {
+            return work().map_err(|error| format!("{error} ({})", self.line()));
+        }
         let (status, said) = self.follow(out).map_err(|error| format!("{}: {error}", self.words[0]))?;
         if status.success() {
             return Ok(());

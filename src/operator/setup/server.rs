@@ -4,6 +4,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use nix::fcntl::{AT_FDCWD, AtFlags};
+use nix::unistd::{AccessFlags, faccessat};
+
+use super::files;
 use super::machine;
 use super::runner::{Call, Runner, soon};
 use super::secrets::HIDDEN;
@@ -111,12 +115,13 @@ impl Server {
 
     /// The directory, or its nearest ancestor that exists, if postgres may not write there.
     pub(super) fn unwritable<'a>(&self, directory: &'a Path) -> Option<&'a Path> {
-        directory.ancestors().find(|it| it.exists()).filter(|it| !self.passes_test("-w", it))
+        directory.ancestors().find(|it| it.exists()).filter(|it| !self.may(AccessFlags::W_OK, it))
     }
 
-    /// Has postgres run `test` with this option.
-    pub(super) fn passes_test(&self, option: &str, path: &Path) -> bool {
-        Program::new("test").owned_by(&self.owner).arg(option).arg(path).run(soon()).is_ok()
+    /// Whether postgres has that access.
+    pub(super) fn may(&self, access: AccessFlags, path: &Path) -> bool {
+        let check = move |path: &Path| Ok(faccessat(AT_FDCWD, path, access, AtFlags::AT_EACCESS)?);
+        files::as_owner(&self.owner, path, check).is_ok()
     }
 
     pub(super) fn is_standby(&self) -> bool {

@@ -15,7 +15,6 @@ use super::server::{NODE_FILE, Server};
 use super::source::{Login, Source, dropping};
 use crate::cluster::parameter::Change;
 use crate::cluster::site;
-use crate::cluster::xml::Element;
 use crate::instance::files::shared_hba::HbaFiles;
 use crate::instance::files::{control, settings, shared_settings};
 use crate::operator::change;
@@ -24,6 +23,7 @@ use crate::operator::error::{Error, refused};
 use crate::operator::options::Options;
 use crate::policy::setup::configuration::{joining_slot, setting_line, without_lines};
 use crate::policy::setup::membership::permit_change;
+use crate::types::Element;
 use crate::types::{Conninfo, NodeName, SharedSettings, SyncMode};
 
 /// It marks the first node of a second site, whose `primary_conninfo` names the other site until `create`.

@@ -8,7 +8,6 @@ use super::server::Server;
 use super::standbys::look;
 use crate::cluster::cib::Cib;
 use crate::cluster::table::Place;
-use crate::cluster::xml::Element;
 use crate::cluster::{Cluster, pause, scores};
 use crate::instance::server::sync;
 use crate::operator::error::Error;
@@ -18,6 +17,7 @@ use crate::policy::overview::definition::{Definition, Pause};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::outlook::interruption;
 use crate::policy::setup::commits::Commits;
+use crate::types::Element;
 use crate::types::{NodeName, Score, StandbyNames, SyncMethod, SyncMode, quoted};
 
 /// By this a second run knows its pause.

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
+use super::files;
 use super::runner::{Call, Runner, soon};
 use super::server::Server;
 use crate::instance::prepared::{self_signed_files, tls_directory};
@@ -56,7 +57,7 @@ pub(super) fn sign_own(runner: &Runner, server: &Server, node: &NodeName, port: 
         return Ok(files);
     }
     let directory = tls_directory(server.owner.home(), port);
-    runner.run("make room for a certificate", Call::by(&server.owner, "mkdir").args(["-p", "-m700"]).arg(directory))?;
+    runner.run("make room for a certificate", files::make_directory(&server.owner, &directory))?;
     let request = Call::by(&server.owner, "openssl")
         .args(["req", "-x509", "-newkey", "rsa:2048", "-sha256", "-nodes", "-days", "36500"])
         .args(["-subj", &format!("/CN={node}"), "-addext", &format!("subjectAltName=DNS:{node}")]);

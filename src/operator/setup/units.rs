@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::files;
 use super::runner::{Call, Runner};
 use super::server::Server;
 use crate::instance::process::environment;
@@ -75,13 +76,13 @@ pub(super) fn stop_unit(runner: &Runner, unit: &str, options: &str) -> Result<()
     // PostgreSQL before 15 may have its statistics in the unit's directory.
     let text = format!("[Service]\n{options}RuntimeDirectoryPreserve=yes\n");
     runner.in_one_piece(|| {
-        let install = Call::of("install -D -m 644 /dev/stdin").arg(&path).input(&text);
+        let install = files::write(&path, 0o644, &text);
         runner.run(&format!("keep {unit} from stopping the server"), install)?;
         runner.run("reload systemd", Call::of("systemctl daemon-reload"))?;
         // `disable --now` would not stop an init script, such as Debian's for `repmgrd`.
         runner.run(&format!("disable {unit}"), Call::of("systemctl disable").arg(unit))?;
         runner.run(&format!("stop {unit}"), Call::of("systemctl stop").arg(unit))?;
-        runner.run(&format!("leave {unit} as it was"), Call::of("rm").arg(&path))?;
+        runner.run(&format!("leave {unit} as it was"), files::remove(&path))?;
         runner.run("reload systemd", Call::of("systemctl daemon-reload"))
     })
 }

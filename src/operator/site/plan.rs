@@ -176,7 +176,7 @@ fn history(sites: &Sites, member: &Member, server: &Server) -> Result<History, E
     }
     let history = history_by(timeline, |command| {
         let answer = ask(overview, &[member], &[command.to_owned()], sites.context.options.deadline(3)).pop();
-        answer.ok_or_else(String::new)?.1.map_err(|silence| silence.why().to_owned())
+        answer.ok_or_else(String::new)?.1.map_err(|silence| silence.complaint().clone())
     });
     history.map_err(|why| refused_unchanged(format!("the timeline history of {} is not known: {why}", member.name)))
 }

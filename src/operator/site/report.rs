@@ -12,13 +12,13 @@ use crate::sys::{Deadline, concurrently, now};
 use crate::types::{Moment, NodeName, Role};
 
 /// Looks at the other site, if there is one, while `look` looks at this one.
-pub(crate) fn beside<T>(context: &Context, deadline: Deadline, look: impl FnOnce() -> T) -> (Option<View>, T) {
+pub fn beside<T>(context: &Context, deadline: Deadline, look: impl FnOnce() -> T) -> (Option<View>, T) {
     let sooner = deadline.at_most(deadline.remaining() * 5 / 6);
     concurrently(|| survey::site::view(&context.snapshot, &context.definition, sooner), look)
 }
 
 /// The field `site` of `status` and `explain`.
-pub(crate) fn json(view: &View, overview: &Overview) -> Value {
+pub fn json(view: &View, overview: &Overview) -> Value {
     let server = view.server();
     json!({
         "role": overview.has_status().then(|| if is_standby(view, overview) { "standby" } else { "active" }),
@@ -38,7 +38,7 @@ pub(crate) fn json(view: &View, overview: &Overview) -> Value {
 }
 
 /// The name, help and value of each gauge that is known. The other site is not asked, so a cut delays nothing.
-pub(crate) fn gauges(context: &Context) -> Vec<(&'static str, &'static str, u64)> {
+pub fn gauges(context: &Context) -> Vec<(&'static str, &'static str, u64)> {
     let Context { snapshot, definition, cluster, options, .. } = context;
     let is_meant = definition.parameters().has_other_site() && snapshot.source == Source::Live;
     let Some(here) = snapshot.here.as_ref().filter(|_| is_meant) else { return Vec::new() };

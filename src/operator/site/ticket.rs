@@ -55,7 +55,7 @@ impl Sites {
             return Err(refused_unchanged(why));
         }
         context.permit(&overview, Operation::Ticket).map_err(refused_unchanged)?;
-        let other = answers?.and_then(|all| spokesman(&all).cloned().ok_or_else(String::new));
+        let other = answers?.map_err(String::from).and_then(|all| spokesman(&all).cloned().ok_or_else(String::new));
         Ok(Sites { context, ticket, overview, other })
     }
 

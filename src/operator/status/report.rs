@@ -14,13 +14,14 @@ use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::lag::{Lag, ReplayLags};
 use crate::policy::overview::definition::RESTORED_ON;
 use crate::policy::overview::drain::Drain;
-use crate::policy::overview::facts::{Overview, Published, Silence, Source};
+use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::forecast::{Election, promotes};
 use crate::policy::overview::outlook::recounted;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::Scheduled;
-use crate::policy::overview::silence_kind::{SilenceKind, is_late};
 use crate::policy::overview::unreachable::awaited_source;
+use crate::policy::silence::Silence;
+use crate::policy::silence::SilenceKind;
 use crate::policy::site::{self, facts::View};
 use crate::policy::sync::zones::Zones;
 use crate::survey::snapshot::is_root;
@@ -245,7 +246,8 @@ pub(super) fn look(options: &Options, cleans_up: bool) -> Result<(Context, Repor
     let issues = judge_all(&facts).issues(&facts);
     let (hindrance, busy) = (hindrance(&facts), facts.busy_nodes());
     let has_answered = facts.overview.leader().is_some_and(|it| facts.overview.server(&it.name).is_some());
-    let late_admission = facts.admission.clone().err().filter(|why| has_answered && is_late(why));
+    let late_admission =
+        facts.admission.clone().err().filter(|why| has_answered && why.kind.is_late()).map(String::from);
     let unreached_source = awaited_source(&facts.overview, &facts.published, &facts.reachability).cloned();
     let Facts { overview, published, replay_lags, scheduled, drain, sites, zones, .. } = facts;
     let sites = sites.map(|sites| sites.view);

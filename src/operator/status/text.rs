@@ -7,8 +7,9 @@ use crate::operator::context::Context;
 use crate::operator::layout;
 use crate::operator::output::{Output, Tone};
 use crate::policy::findings::views::Found;
-use crate::policy::overview::facts::{Overview, Silence, Source};
+use crate::policy::overview::facts::{Overview, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::silence::Silence;
 use crate::policy::site::report::{is_standby, other_in_words};
 use crate::types::{Role, Score, excerpt, joined, listed, size, span};
 

@@ -141,16 +141,9 @@ pub(super) fn foresee(context: &Context) -> Result<(NodeName, Cib), Error> {
     Ok((plan.to, plan.preference.in_copy(&context.snapshot.cib, true)))
 }
 
-/// Plans and makes a switchover without asking. Returns the new primary once the standbys stream from it.
-///
-/// # Errors
-/// When it is refused, taken back, or still under way after `wait`.
-pub fn carry_out(context: &Context, to: Option<&str>, reason: &str, wait: Duration) -> Result<NodeName, Error> {
-    carry_out_pausing(context, to, reason, wait, Pausing::Now).map(|(primary, _)| primary)
-}
-
-/// The same. Also returns how long the clients of PgBouncer were held.
-pub(super) fn carry_out_pausing(
+/// Plans and makes a switchover without asking. Returns the new primary once the standbys stream from it, and how long
+/// the clients of PgBouncer were held.
+pub(super) fn carry_out(
     context: &Context,
     to: Option<&str>,
     reason: &str,

@@ -18,7 +18,7 @@ use crate::policy::upgrade::linking;
 use crate::policy::upgrade::plan::{Layout, Method, Plan};
 use crate::survey::findings;
 use crate::sys::now;
-use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, joined, stable_hash};
+use crate::types::{NodeName, SharedSettings, Task, UpgradeStep, joined, stable_hash};
 
 pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
     data_directory::major_version(&run.instance)
@@ -105,7 +105,7 @@ fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Resu
     in_cib::publish_plan(&context.cluster, plan, context.options.deadline(5))?;
     let ask = |member: &Member| {
         course::refuse_if_interrupted()?;
-        change::order(context, &member.name, NodeTask::Upgrade(step, plan.id), change::ANSWERS)
+        change::order(context, &member.name, Task::Upgrade(step, plan.id), change::ANSWERS)
     };
     let heard = run.others().try_for_each(ask).and_then(|()| hear_others(run, step, plan.id, done));
     let _ = in_cib::end(&context.cluster, context.options.deadline(5));
@@ -225,7 +225,7 @@ pub(super) fn find_old_data(run: &Run<'_>, plan: &Plan) -> Option<NodeName> {
 /// The ID only tells the answer from earlier ones.
 fn ask_without_plan(run: &Run<'_>, node: &NodeName, step: UpgradeStep) -> Result<(), Error> {
     let id = new_id(run);
-    change::order(&run.context, node, NodeTask::Upgrade(step, id), change::ANSWERS)?;
+    change::order(&run.context, node, Task::Upgrade(step, id), change::ANSWERS)?;
     await_answer(run, node, step, id).map(drop)
 }
 

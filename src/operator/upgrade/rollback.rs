@@ -166,10 +166,10 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
 
 /// A node publishes its list only once it streams, so one that lacks the new database should still have the old.
 fn others_with_old_data<'a>(run: &'a Run<'_>, way_back: &WayBack, unlinked: Option<&str>) -> Vec<&'a NodeName> {
-    let lists = reports::read_kept_entries(&run.context.cluster, &run.context.snapshot.cib);
+    let lists = reports::read_kept(&run.context.cluster, &run.context.snapshot.cib);
     let whole = Some(KeptVersion { major: way_back.from, is_linked: false });
     let lists_it = |node: &NodeName| {
-        lists.iter().any(|(of, list)| of == node && list.iter().flatten().any(|(_, version)| *version == whole))
+        lists.iter().any(|(of, list)| of == node && list.iter().flatten().any(|kept| kept.version == whole))
     };
     let has_it = |member: &&Member| {
         let has_new_data = member.role.is_some() && member.instance_state().is_some_and(|it| it.is_streaming());

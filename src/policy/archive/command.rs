@@ -2,14 +2,13 @@
 
 /// `archive_command` for one file, as the archiver makes it (`shell_archive_file` in shell_archive.c): `%p` is its path
 /// below the data directory, `%f` its name, `%%` a percent sign.
-#[must_use]
 pub fn archive_command_for(command: &str, path: &str, name: &str) -> String {
     expanded(command, &[('p', path), ('f', name)])
 }
 
 /// `restore_command` for one file. A command may remove all that is older than `%r`, so that is the name before all WAL,
 /// which a server without a restartpoint gives too (`RestoreArchivedFile` in xlogarchive.c).
-pub(crate) fn restore_command_for(command: &str, path: &str, name: &str) -> String {
+pub fn restore_command_for(command: &str, path: &str, name: &str) -> String {
     expanded(command, &[('p', path), ('f', name), ('r', "000000000000000000000000")])
 }
 

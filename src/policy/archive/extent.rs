@@ -14,10 +14,10 @@ use super::files::{Ranges, WalFile, WalSet};
 use crate::types::{History, Lsn, Position, Timeline};
 
 /// How many ranges of a set are published. Files that drop out count as unknown, or as a gap.
-pub(crate) const MOST_RANGES: usize = 24;
+pub const MOST_RANGES: usize = 24;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Extent {
+pub struct Extent {
     /// The primary's timeline, and the beginning of the segment that it writes.
     pub reached: Position,
     /// A restore needs the history files of later timelines, and the segments from this position on.
@@ -30,7 +30,7 @@ pub(crate) struct Extent {
 
 /// What the primary finds in its `pg_wal`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Queue<'a> {
+pub struct Queue<'a> {
     pub reached: Position,
     /// The files that the archiver has yet to send, and those that are set aside.
     pub waiting: &'a [WalFile],
@@ -43,7 +43,7 @@ pub(crate) struct Queue<'a> {
 impl Extent {
     /// That of a primary which has inherited none. It vouches only for its own timeline: another node may keep a file
     /// that is older, although still older ones wait here.
-    pub(crate) fn first(queue: Queue<'_>) -> Extent {
+    pub fn first(queue: Queue<'_>) -> Extent {
         let own = queue.reached.timeline;
         let mut reached = Position { timeline: before(own), end: queue.reached.end };
         let mut needed = reached;
@@ -63,7 +63,7 @@ impl Extent {
     }
 
     /// A file that the primary has written or had waiting, and that no longer waits, is archived.
-    pub(crate) fn advanced(mut self, queue: Queue<'_>) -> Extent {
+    pub fn advanced(mut self, queue: Queue<'_>) -> Extent {
         let reached = Position { timeline: queue.reached.timeline, end: queue.reached.end.max(self.reached.end) };
         let written = WalSet {
             histories: timelines(self.reached.timeline, reached.timeline),
@@ -83,7 +83,7 @@ impl Extent {
 
     /// What a promoted standby with this history knows. The last primary may have archived WAL beyond the fork, which no
     /// longer counts, and what waited there does not wait here.
-    pub(crate) fn inherited(mut self, history: &History, size: u64) -> Extent {
+    pub fn inherited(mut self, history: &History, size: u64) -> Extent {
         let (own, floor) = (history.last(), |position: Lsn| Lsn(position.segment_at(size) * size));
         if let Some(fork) = history.stretches().iter().find(|stretch| stretch.timeline > self.reached.timeline) {
             self.archived.segments.remove(&(floor(fork.begin).0..u64::MAX));
@@ -94,12 +94,12 @@ impl Extent {
     }
 
     /// Whether the archive has this file of the primary's history. Nothing is known of later timelines.
-    pub(crate) fn has(&self, file: WalFile) -> bool {
+    pub fn has(&self, file: WalFile) -> bool {
         file.timeline() <= self.reached.timeline && self.archived.has(file)
     }
 
     /// The files that a restore needs, and that neither the archive nor the primary has.
-    pub(crate) fn missing(&self) -> WalSet {
+    pub fn missing(&self) -> WalSet {
         let needed = WalSet {
             histories: timelines(self.needed.timeline, self.reached.timeline),
             segments: Ranges::of(self.needed.end.0..self.reached.end.0),
@@ -108,14 +108,14 @@ impl Extent {
     }
 
     /// Positions in the first and the last missing segment.
-    pub(crate) fn gap(&self) -> Option<(Lsn, Lsn)> {
+    pub fn gap(&self) -> Option<(Lsn, Lsn)> {
         let missing = self.missing().segments;
         Some((Lsn(missing.all().first()?.start), Lsn(missing.all().last()?.end - 1)))
     }
 
     /// A restore of a backup that began at `start` needs no earlier WAL. The missing files do not become archived by
     /// that: a node that returns with them still has them sent, for the sake of older backups.
-    pub(crate) fn after_backup(mut self, start: Lsn) -> Extent {
+    pub fn after_backup(mut self, start: Lsn) -> Extent {
         let missing = self.missing().segments;
         if let Some(last) = missing.all().iter().rfind(|range| range.end <= start.0) {
             self.needed.end = Lsn(last.end);

@@ -8,7 +8,7 @@ use crate::types::{History, Lsn, Timeline};
 
 /// A file that a restore needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum WalFile {
+pub enum WalFile {
     History(Timeline),
     Segment { timeline: Timeline, begin: Lsn },
 }
@@ -16,19 +16,19 @@ pub(crate) enum WalFile {
 impl WalFile {
     /// The segment with this position, as a restore along the history asks for it. A segment with a fork has the name of
     /// the later timeline.
-    pub(crate) fn on(history: &History, position: Lsn, size: u64) -> WalFile {
+    pub fn on(history: &History, position: Lsn, size: u64) -> WalFile {
         let begin = position.segment_at(size) * size;
         WalFile::Segment { timeline: history.timeline_at(Lsn(begin + size)), begin: Lsn(begin) }
     }
 
-    pub(crate) fn timeline(self) -> Timeline {
+    pub fn timeline(self) -> Timeline {
         match self {
             WalFile::History(timeline) | WalFile::Segment { timeline, .. } => timeline,
         }
     }
 
     /// Where a segment begins.
-    pub(crate) fn begin(self) -> Option<Lsn> {
+    pub fn begin(self) -> Option<Lsn> {
         match self {
             WalFile::History(_) => None,
             WalFile::Segment { begin, .. } => Some(begin),
@@ -38,12 +38,12 @@ impl WalFile {
     /// Whether this is a segment with a fork, or beyond it, under the name of the timeline that ends there. Like a
     /// `.partial` file it is not worth keeping: a restore reads the next timeline's segment instead. A checkpoint offers it
     /// to the archiver if `archive_mode` was off at the time of the fork.
-    pub(crate) fn is_superseded(self, history: &History, size: u64) -> bool {
+    pub fn is_superseded(self, history: &History, size: u64) -> bool {
         self.begin().is_some_and(|begin| self.timeline() < WalFile::on(history, begin, size).timeline())
     }
 
     /// Whether a restore along the history may ask for it. That includes the history files of skipped timelines.
-    pub(crate) fn is_on(self, history: &History, size: u64) -> bool {
+    pub fn is_on(self, history: &History, size: u64) -> bool {
         match self {
             WalFile::History(timeline) => timeline <= history.last().timeline,
             WalFile::Segment { begin, .. } => self == WalFile::on(history, begin, size),
@@ -53,25 +53,25 @@ impl WalFile {
 
 /// A set of numbers, as ascending ranges that do not touch each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Ranges(Vec<Range<u64>>);
+pub struct Ranges(Vec<Range<u64>>);
 
 impl Ranges {
-    pub(crate) fn of(range: Range<u64>) -> Ranges {
+    pub fn of(range: Range<u64>) -> Ranges {
         let mut ranges = Ranges::default();
         ranges.insert(range);
         ranges
     }
 
-    pub(crate) fn all(&self) -> &[Range<u64>] {
+    pub fn all(&self) -> &[Range<u64>] {
         &self.0
     }
 
     /// The range that contains this number.
-    pub(crate) fn around(&self, number: u64) -> Option<&Range<u64>> {
+    pub fn around(&self, number: u64) -> Option<&Range<u64>> {
         self.0.iter().find(|range| range.contains(&number))
     }
 
-    pub(crate) fn insert(&mut self, mut new: Range<u64>) {
+    pub fn insert(&mut self, mut new: Range<u64>) {
         if new.is_empty() {
             return;
         }
@@ -86,14 +86,14 @@ impl Ranges {
         self.0.insert(place, new);
     }
 
-    pub(crate) fn remove(&mut self, gone: &Range<u64>) {
+    pub fn remove(&mut self, gone: &Range<u64>) {
         let parts = |old: &Range<u64>| [old.start..old.end.min(gone.start), old.start.max(gone.end)..old.end];
         if !gone.is_empty() {
             self.0 = self.0.iter().flat_map(parts).filter(|part| !part.is_empty()).collect();
         }
     }
 
-    pub(crate) fn without(mut self, other: &Ranges) -> Ranges {
+    pub fn without(mut self, other: &Ranges) -> Ranges {
         other.0.iter().for_each(|range| self.remove(range));
         self
     }
@@ -101,7 +101,7 @@ impl Ranges {
 
 /// History files and segments of one history, on which a position names a segment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct WalSet {
+pub struct WalSet {
     /// The timelines of the history files.
     pub histories: Ranges,
     /// The bytes of the segments.
@@ -109,49 +109,49 @@ pub(crate) struct WalSet {
 }
 
 impl WalSet {
-    pub(crate) fn of(files: impl IntoIterator<Item = WalFile>, size: u64) -> WalSet {
+    pub fn of(files: impl IntoIterator<Item = WalFile>, size: u64) -> WalSet {
         let mut set = WalSet::default();
         files.into_iter().for_each(|file| set.insert(file, size));
         set
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         *self == WalSet::default()
     }
 
-    pub(crate) fn has(&self, file: WalFile) -> bool {
+    pub fn has(&self, file: WalFile) -> bool {
         match file {
             WalFile::History(timeline) => self.histories.around(timeline.0.into()).is_some(),
             WalFile::Segment { begin, .. } => self.segments.around(begin.0).is_some(),
         }
     }
 
-    pub(crate) fn insert(&mut self, file: WalFile, size: u64) {
+    pub fn insert(&mut self, file: WalFile, size: u64) {
         match file {
             WalFile::History(Timeline(number)) => self.histories.insert(number.into()..u64::from(number) + 1),
             WalFile::Segment { begin, .. } => self.segments.insert(begin.0..begin.0.saturating_add(size)),
         }
     }
 
-    pub(crate) fn with(mut self, other: &WalSet) -> WalSet {
+    pub fn with(mut self, other: &WalSet) -> WalSet {
         other.histories.0.iter().for_each(|range| self.histories.insert(range.clone()));
         other.segments.0.iter().for_each(|range| self.segments.insert(range.clone()));
         self
     }
 
-    pub(crate) fn without(self, other: &WalSet) -> WalSet {
+    pub fn without(self, other: &WalSet) -> WalSet {
         WalSet { histories: self.histories.without(&other.histories), segments: self.segments.without(&other.segments) }
     }
 
     /// Forgets the oldest ranges beyond this number of each kind, so that the text fits into an attribute.
-    pub(crate) fn keep_newest(&mut self, number: usize) {
+    pub fn keep_newest(&mut self, number: usize) {
         for Ranges(ranges) in [&mut self.histories, &mut self.segments] {
             ranges.drain(..ranges.len().saturating_sub(number));
         }
     }
 
     /// The history files, the highest first, and then the segments, the oldest first.
-    pub(crate) fn files<'a>(&'a self, history: &'a History, size: u64) -> impl Iterator<Item = WalFile> + 'a {
+    pub fn files<'a>(&'a self, history: &'a History, size: u64) -> impl Iterator<Item = WalFile> + 'a {
         let numbers = self.histories.0.iter().cloned().flatten().rev();
         let histories = numbers.filter_map(|number| Some(WalFile::History(Timeline(number.try_into().ok()?))));
         let numbers = self.segments.0.iter().flat_map(move |range| range.start / size..range.end.div_ceil(size));

@@ -16,20 +16,20 @@
 //!
 //! Only where no primary publishes an extent, as at a standby site, does a former primary run `archive_command` itself.
 
-pub(crate) mod command;
-pub(crate) mod extent;
-pub(crate) mod files;
-pub(crate) mod placeholders;
-pub(crate) mod readings;
-pub(crate) mod refusal;
-pub(crate) mod retention;
+pub mod command;
+pub mod extent;
+pub mod files;
+pub mod placeholders;
+pub mod readings;
+pub mod refusal;
+pub mod retention;
 
 use serde::{Deserialize, Serialize};
 
 /// PostgreSQL's `archive_mode`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum ArchiveMode {
+pub enum ArchiveMode {
     #[default]
     Off,
     On,
@@ -39,7 +39,7 @@ pub(crate) enum ArchiveMode {
 
 /// What is planned with a primary's demotion.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Demotion {
+pub struct Demotion {
     pub mode: ArchiveMode,
     pub is_promotion_planned: bool,
     pub is_stop_planned: bool,
@@ -49,7 +49,7 @@ impl Demotion {
     /// Whether the shutdown leaves the files that wait to another archiver: the next primary's, or with `always` this
     /// server's own once it is a standby. Otherwise they could stay unarchived for long, and a restore or an upgrade that
     /// follows needs the archive complete.
-    pub(crate) fn leaves_backlog(self) -> bool {
+    pub fn leaves_backlog(self) -> bool {
         match self.mode {
             ArchiveMode::Off => false,
             ArchiveMode::On => self.is_promotion_planned,

@@ -18,7 +18,7 @@ use crate::types::Timeline;
 
 /// Whether the archive has a file under a placeholder's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InArchive {
+pub enum InArchive {
     Present,
     Absent,
     Unknown,
@@ -26,7 +26,7 @@ pub(crate) enum InArchive {
 
 impl InArchive {
     /// A `restore_command` fails alike for a file that is absent and for an archive that is away. `real` tells them apart.
-    pub(crate) fn of(before: Comparison, real: Comparison, after: Comparison) -> InArchive {
+    pub fn of(before: Comparison, real: Comparison, after: Comparison) -> InArchive {
         if before.is_delivered() || after.is_delivered() {
             InArchive::Present
         } else if real.is_delivered() {
@@ -39,7 +39,7 @@ impl InArchive {
 
 /// A history file in `pg_wal`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct HistoryFile {
+pub struct HistoryFile {
     pub timeline: Timeline,
     pub is_placeholder: bool,
     pub is_done: bool,
@@ -49,7 +49,7 @@ pub(crate) struct HistoryFile {
 ///
 /// A standby marks each history file that it fetches as archived (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c). So
 /// a primary that `inherits_nothing` cannot trust the marks of the numbers that its predecessor has skipped.
-pub(crate) fn due(files: &[HistoryFile], own: Timeline, inherits_nothing: bool) -> Vec<Timeline> {
+pub fn due(files: &[HistoryFile], own: Timeline, inherits_nothing: bool) -> Vec<Timeline> {
     let earlier = || files.iter().filter(|file| file.timeline < own);
     let real_before = |end| earlier().filter(|it| !it.is_placeholder && it.timeline < end).map(|it| it.timeline).max();
     let predecessor = real_before(own);

@@ -6,7 +6,7 @@ use super::refusal::Unsent;
 
 /// WAL that waits to be archived.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Backlog {
+pub struct Backlog {
     pub files: u64,
     pub bytes: u64,
     pub oldest: String,
@@ -19,7 +19,7 @@ pub(crate) struct Backlog {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum ArchiveCause {
+pub enum ArchiveCause {
     /// Neither `archive_command` nor `archive_library` is set.
     NoCommand,
     Fails,
@@ -33,7 +33,7 @@ pub(crate) enum ArchiveCause {
 
 /// The segments that neither the primary nor, as far as it knows, the archive has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ArchiveGap {
+pub struct ArchiveGap {
     pub first: String,
     pub last: String,
 }
@@ -41,7 +41,7 @@ pub(crate) struct ArchiveGap {
 /// What the monitor knows of the WAL of earlier timelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ArchiveReadings {
+pub struct ArchiveReadings {
     pub gap: Option<ArchiveGap>,
     pub unsent: Unsent,
     /// The oldest segment that the primary has yet to archive, if this standby does not have it.
@@ -50,14 +50,14 @@ pub(crate) struct ArchiveReadings {
 
 /// The primary cannot get the files that another node keeps for the archive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NotFetched {
+pub struct NotFetched {
     pub node: String,
     pub why: String,
 }
 
 /// What is known of the server's archiver.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Archiver {
+pub struct Archiver {
     pub has_command: bool,
     /// Its last attempt failed, by `pg_stat_archiver`.
     pub has_failed: bool,
@@ -70,7 +70,7 @@ pub(crate) struct Archiver {
 impl Archiver {
     /// A command that is not found, or is killed, ends the archiver before it counts the failure (`shell_archive_file`
     /// in shell_archive.c). So an archiver that does nothing while files wait has failed too.
-    pub(crate) fn cause(self) -> ArchiveCause {
+    pub fn cause(self) -> ArchiveCause {
         if !self.has_command {
             ArchiveCause::NoCommand
         } else if self.has_failed {

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 /// The archive's file beside this node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Comparison {
+pub enum Comparison {
     Same,
     Different,
     NotDelivered,
@@ -32,14 +32,14 @@ pub(crate) enum Comparison {
 }
 
 impl Comparison {
-    pub(crate) fn is_delivered(self) -> bool {
+    pub fn is_delivered(self) -> bool {
         matches!(self, Comparison::Same | Comparison::Different)
     }
 }
 
 /// What matters of the refused file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refused {
+pub enum Refused {
     /// The history file of a timeline that the primary does not descend from.
     Skipped,
     NewestSegment,
@@ -49,7 +49,7 @@ pub(crate) enum Refused {
 /// Why a file is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Kept {
+pub enum Kept {
     Different,
     NotDelivered,
     Unverified,
@@ -58,13 +58,13 @@ pub(crate) enum Kept {
 impl Kept {
     /// An unverified segment is most likely a plain duplicate, and each offer counts as a failure in `pg_stat_archiver`. An
     /// unverified placeholder could overwrite a real history file.
-    pub(crate) fn is_offered_again(self) -> bool {
+    pub fn is_offered_again(self) -> bool {
         self != Kept::Unverified
     }
 }
 
 /// `None` if the file is a duplicate.
-pub(crate) fn verdict(file: Refused, comparison: Comparison) -> Option<Kept> {
+pub fn verdict(file: Refused, comparison: Comparison) -> Option<Kept> {
     match (file, comparison) {
         (Refused::Skipped, _) | (_, Comparison::Same) | (Refused::Other, Comparison::NoRestoreCommand) => None,
         (_, Comparison::Different) => Some(Kept::Different),
@@ -76,7 +76,7 @@ pub(crate) fn verdict(file: Refused, comparison: Comparison) -> Option<Kept> {
 /// What the worker could not get into the archive. The refused files and those not fetched need an administrator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Unsent {
+pub struct Unsent {
     /// By the names of the files.
     pub refused: BTreeMap<String, Kept>,
     /// Why the WAL that a node offers could not be fetched, by the name of the node.
@@ -92,7 +92,7 @@ const MOST_LOOKS: u8 = 3;
 impl Unsent {
     /// Notes that `restore_command` has not settled whether the archive has this file. True if it counts as refused from
     /// now on.
-    pub(crate) fn note_unconfirmed(&mut self, name: &str, why: Kept) -> bool {
+    pub fn note_unconfirmed(&mut self, name: &str, why: Kept) -> bool {
         if let Some(kept) = self.refused.get_mut(name) {
             *kept = why;
             return false;
@@ -107,11 +107,11 @@ impl Unsent {
     }
 
     /// Whether one more look in vain is no longer put down to the archive's delay.
-    pub(crate) fn has_had_its_time(&self, name: &str) -> bool {
+    pub fn has_had_its_time(&self, name: &str) -> bool {
         self.refused.contains_key(name) || self.unconfirmed.get(name).is_some_and(|looks| *looks >= MOST_LOOKS - 1)
     }
 
-    pub(crate) fn forget(&mut self, name: &str) {
+    pub fn forget(&mut self, name: &str) {
         self.refused.remove(name);
         self.unconfirmed.remove(name);
     }

@@ -19,7 +19,7 @@ use crate::types::{Lsn, Slot};
 /// The files that the primary is to fetch from a standby.
 ///
 /// Those that are `set_aside` were never archived by this node, so they count even if no backup is known to need them.
-pub(crate) fn to_offer(extent: &Extent, set_aside: &[WalFile], in_wal: &[WalFile], size: u64) -> WalSet {
+pub fn to_offer(extent: &Extent, set_aside: &[WalFile], in_wal: &[WalFile], size: u64) -> WalSet {
     let missing = extent.missing();
     let needed = in_wal.iter().filter(|file| missing.has(**file));
     let mut offer = WalSet::of(set_aside.iter().chain(needed).copied(), size);
@@ -30,7 +30,7 @@ pub(crate) fn to_offer(extent: &Extent, set_aside: &[WalFile], in_wal: &[WalFile
 
 /// The oldest WAL that a standby can afford to retain, of that from `wanted` on. `in_wal` measures `pg_wal`, and is called
 /// only if few bytes are `free`.
-pub(crate) fn affordable(wanted: Lsn, replayed: Lsn, free: u64, in_wal: impl FnOnce() -> u64) -> Lsn {
+pub fn affordable(wanted: Lsn, replayed: Lsn, free: u64, in_wal: impl FnOnce() -> u64) -> Lsn {
     if replayed.bytes_beyond(wanted) <= free / 2 {
         return wanted;
     }
@@ -40,7 +40,7 @@ pub(crate) fn affordable(wanted: Lsn, replayed: Lsn, free: u64, in_wal: impl FnO
 /// Whether the server could invalidate the slots as idle while they hold a complete segment for the archive. From version
 /// 18 on, a restartpoint does that to a slot that nobody has acquired for `idle_replication_slot_timeout`
 /// (`CanInvalidateIdleSlot` in slot.c).
-pub(crate) fn may_idle_out(version: u32, unarchived: u64, segment: u64) -> bool {
+pub fn may_idle_out(version: u32, unarchived: u64, segment: u64) -> bool {
     version >= 18 && unarchived >= segment
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn may_idle_out(version: u32, unarchived: u64, segment: u64) -> bool 
 ///
 /// Every slot that still has all of it is held back: after a promotion, that of a standby moves on as soon as it streams,
 /// and the first checkpoint may end before the archiver has taken over. If none has all, the oldest keeps what it can.
-pub(crate) fn hold_back(steps: Vec<Step>, slots: &[Slot], unarchived: Lsn) -> Vec<Step> {
+pub fn hold_back(steps: Vec<Step>, slots: &[Slot], unarchived: Lsn) -> Vec<Step> {
     let valid = own_slots(slots).into_iter().filter(|own| !own.slot.lost && own.slot.user.is_none());
     let mut held: Vec<_> = valid.filter_map(|own| Some((own.slot.restart?, own.name))).collect();
     let Some(oldest) = held.iter().map(|(restart, _)| *restart).min() else { return steps };

@@ -10,7 +10,7 @@ use crate::types::{Lsn, NodeName, Rank, Score, SyncMode};
 
 /// The texts follow the node's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Comeback {
+pub enum Comeback {
     Done,
     Awaited(&'static str),
     /// No wait would help.
@@ -18,7 +18,7 @@ pub(crate) enum Comeback {
 }
 
 /// `end` is where the primary's WAL ended after the restart.
-pub(crate) fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option<Lsn>) -> Comeback {
+pub fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option<Lsn>) -> Comeback {
     let Some(member) = now.status.member(node.as_str()).filter(|it| it.presence == Presence::Online) else {
         return Comeback::Prevented("has left the cluster");
     };
@@ -44,7 +44,7 @@ pub(crate) fn of(before: &Overview, now: &Overview, node: &NodeName, end: Option
 
 /// Whether the record of synchronous commits has lost this node, and will get it back. The record follows an exclusion,
 /// a change of zones or `sync=off` with a delay, so what it had `before` proves nothing.
-pub(crate) fn is_due_on_record(before: &Overview, now: &Overview, node: &NodeName) -> bool {
+pub fn is_due_on_record(before: &Overview, now: &Overview, node: &NodeName) -> bool {
     let Some(primary) = now.leader().or(before.leader()) else { return false };
     // A standby of the primary's own zone, while there is no other.
     let stands_in = commits::mode(now) == Ok(SyncMode::On)

@@ -18,7 +18,7 @@ use crate::types::{About, NodeName, Role, SharedSettings};
 
 /// What ends the wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Cure {
+pub enum Cure {
     Restart,
     RestartInPlace,
     Share { shortfalls: Vec<Shortfall>, then_restart: bool },
@@ -27,7 +27,7 @@ pub(crate) enum Cure {
 
 /// A standby that is configured with less than its primary.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Shortfall {
+pub struct Shortfall {
     pub standby: NodeName,
     pub name: &'static str,
     pub own: u32,
@@ -35,11 +35,7 @@ pub(crate) struct Shortfall {
 }
 
 /// The cure; `None` if nothing waits on any running server.
-pub(crate) fn of_pending(
-    members: &[Member],
-    abouts: &BTreeMap<NodeName, About>,
-    shared: &SharedSettings,
-) -> Option<Cure> {
+pub fn of_pending(members: &[Member], abouts: &BTreeMap<NodeName, About>, shared: &SharedSettings) -> Option<Cure> {
     let with_role = |role| {
         let members = members.iter().filter(move |member| member.role == Some(role));
         members.filter_map(|member| Some((&member.name, abouts.get(&member.name)?)))
@@ -52,7 +48,7 @@ pub(crate) fn of_pending(
 }
 
 /// Whether a standby runs that no constraint keeps from being promoted.
-pub(crate) fn has_successor(members: &[Member]) -> bool {
+pub fn has_successor(members: &[Member]) -> bool {
     members.iter().any(|member| member.role == Some(Role::Standby) && member.unpromotable_by.is_none())
 }
 
@@ -90,7 +86,7 @@ fn shortfall(primary: &About, standbys: &[(&NodeName, &About)], name: &'static s
 
 impl Cure {
     /// The command line. `program` is `pgbaton`, with the options that it needs here.
-    pub(crate) fn command(&self, program: &str) -> String {
+    pub fn command(&self, program: &str) -> String {
         match self {
             Cure::Restart => format!("{program} restart --pending"),
             Cure::RestartInPlace => format!("{program} restart --pending --in-place"),
@@ -105,7 +101,7 @@ impl Cure {
     }
 
     /// Why a restart alone does not help, if that is so.
-    pub(crate) fn obstacle(&self) -> Option<String> {
+    pub fn obstacle(&self) -> Option<String> {
         match self {
             Cure::Restart | Cure::RestartInPlace => None,
             Cure::Share { shortfalls, .. } => {

@@ -16,24 +16,24 @@ use crate::types::{NodeName, SharedHba};
 
 /// A connection to the server.
 #[derive(Clone, Debug)]
-pub(crate) struct Login {
+pub struct Login {
     /// Who makes it, for the message.
-    pub(crate) who: String,
+    pub who: String,
     /// The node, unless it is this one.
-    pub(crate) standby: Option<NodeName>,
+    pub standby: Option<NodeName>,
     /// `None` for physical replication.
-    pub(crate) database: Option<String>,
-    pub(crate) role: String,
+    pub database: Option<String>,
+    pub role: String,
     /// The names, addresses and keywords that stand for the client. It has none on the Unix socket.
-    pub(crate) client: Vec<String>,
+    pub client: Vec<String>,
     /// What it would try among `local`, `hostssl` and `hostnossl`.
-    pub(crate) kinds: Vec<&'static str>,
+    pub kinds: Vec<&'static str>,
     /// Whether it must be admitted even if the file does not admit it now.
-    pub(crate) is_required: bool,
+    pub is_required: bool,
 }
 
 /// Why the rules cannot replace the old ones, with the cure.
-pub(crate) fn objection(old: &SharedHba, new: &SharedHba, logins: &[Login]) -> Option<String> {
+pub fn objection(old: &SharedHba, new: &SharedHba, logins: &[Login]) -> Option<String> {
     let Login { who, database, role, .. } = logins.iter().find(|login| is_shut_out(login, old, new))?;
     let database = database.as_deref().unwrap_or("replication");
     Some(format!(
@@ -42,7 +42,7 @@ pub(crate) fn objection(old: &SharedHba, new: &SharedHba, logins: &[Login]) -> O
     ))
 }
 
-pub(crate) fn is_shut_out(login: &Login, old: &SharedHba, new: &SharedHba) -> bool {
+pub fn is_shut_out(login: &Login, old: &SharedHba, new: &SharedHba) -> bool {
     let may_admit = |candidates: &[Candidate<'_>]| candidates.iter().any(|it| it.admits != Some(false));
     let passes = |kind: &&str| {
         let (before, after) = (candidates(old, login, kind), candidates(new, login, kind));
@@ -100,7 +100,7 @@ fn matches(rule: &Rule, login: &Login, kind: &str) -> Option<bool> {
 }
 
 /// The rules that can never match, each with the earlier one that decides instead. Both are without their secrets.
-pub(crate) fn unreachable(file: &SharedHba) -> Vec<(String, String)> {
+pub fn unreachable(file: &SharedHba) -> Vec<(String, String)> {
     let lines = file.0.iter().zip(file.without_secrets());
     let all: Vec<_> = lines.filter_map(|(line, shown)| Some((rules(line).pop()?, shown))).collect();
     let mut found = Vec::new();
@@ -131,7 +131,7 @@ fn covers(earlier: &Rule, later: &Rule) -> bool {
 }
 
 /// The lines of one site that the other lacks, without their secrets. Those for replication may differ on purpose.
-pub(crate) fn for_clients_only_in(these: &SharedHba, others: &SharedHba) -> Vec<String> {
+pub fn for_clients_only_in(these: &SharedHba, others: &SharedHba) -> Vec<String> {
     let is_for_replication =
         |line: &str| rules(line).iter().any(|it| it.databases.iter().any(|name| name == "replication"));
     let lines = these.0.iter().zip(these.without_secrets());

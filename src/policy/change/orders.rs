@@ -10,9 +10,7 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::compat::orders::verdict;
-use crate::types::{NodeOrder, Reply, Role, State};
+use crate::types::{Order, Reply, Role, State};
 
 /// For how many seconds an order is valid.
 pub const VALID_FOR: u64 = 60;
@@ -32,7 +30,7 @@ pub enum Verdict {
 }
 
 /// Applies the rules. `noted` has the ids of earlier orders; `is_steady` is false for the actions of rule 2.
-pub(crate) fn verdict_on(order: &NodeOrder, noted: Option<&[u64]>, is_steady: bool, now: u64) -> Verdict {
+pub fn verdict_on(order: &Order, noted: Option<&[u64]>, is_steady: bool, now: u64) -> Verdict {
     match noted {
         Some(noted) if noted.contains(&order.id()) => Verdict::Ignore,
         _ if now.abs_diff(order.time) > VALID_FOR => Verdict::Decline(Reply::Untimely(now)),
@@ -47,7 +45,6 @@ pub(crate) fn verdict_on(order: &NodeOrder, noted: Option<&[u64]>, is_steady: bo
 const IN_PLACE: Duration = Duration::from_secs(60);
 
 /// Why a server in this state is not restarted in this role. `time` is the timeout of `reload-agent`; zero in a monitor.
-#[must_use]
 pub fn objection_to_restart(wanted: Role, state: &State, time: Duration) -> Option<String> {
     match state {
         State::Running(role) | State::Restricted { role, .. } if *role != wanted => {
@@ -69,7 +66,7 @@ mod tests {
 
     #[test]
     fn an_order_is_obeyed_once_and_never_late() {
-        let order = NodeOrder::parse("1000 restart srv1").unwrap();
+        let order = Order::parse("1000 restart srv1").unwrap();
         for now in [940, 1000, 1060] {
             assert_eq!(verdict_on(&order, Some(&[1]), true, now), Verdict::Obey);
         }

@@ -37,7 +37,6 @@ pub enum Origin {
 
 impl Loaded {
     /// Whether its configured value is needed, which takes a program to read.
-    #[must_use]
     pub fn is_in_doubt(&self) -> bool {
         if self.origin == Origin::CommandLine { self.is_size() } else { self.is_pending }
     }
@@ -56,7 +55,7 @@ impl Loaded {
 
 /// The settings on the command line of an adopted server, such as Patroni's, which the agent's next start drops. `given`
 /// are all that are on it. The agent's own options are left out, since it gives them again where they are needed.
-pub(crate) fn dropped_at_restart(given: &[(String, String)], start_opts: &[(String, String)]) -> Vec<String> {
+pub fn dropped_at_restart(given: &[(String, String)], start_opts: &[(String, String)]) -> Vec<String> {
     const AGENTS: [&str; 4] = ["wal_log_hints", "primary_conninfo", "restore_command", "recovery_target_timeline"];
     let stays =
         |name: &str| AGENTS.contains(&name) || SIZES.contains(&name) || start_opts.iter().any(|it| it.0 == name);
@@ -64,7 +63,6 @@ pub(crate) fn dropped_at_restart(given: &[(String, String)], start_opts: &[(Stri
 }
 
 /// Completes what a node tells. `configured` has the next start's values of the settings in doubt.
-#[must_use]
 pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared: &SharedSettings) -> About {
     let value = |name: &str| loaded.iter().find(|it| it.name == name)?.value.split(' ').next();
     let is_overridden = |it: &&Loaded| {
@@ -85,7 +83,6 @@ pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared:
 pub const UPGRADE: &str = "server_version";
 
 /// Tells whether other programs have been installed since the server was started.
-#[must_use]
 pub fn with_upgrade(mut about: About, is_upgraded: bool) -> About {
     about.pending.retain(|it| it.name != UPGRADE);
     about.pending.extend(is_upgraded.then(|| Pending { name: UPGRADE.to_owned(), values: None }));
@@ -112,7 +109,6 @@ pub enum Effect {
 
 impl Effect {
     /// By what the node tells. A stopped instance's word is out of date.
-    #[must_use]
     pub fn of(settings: &SharedSettings, runs: bool, about: Option<&About>) -> Self {
         match about.filter(|about| about.settings == Some(settings.digest())) {
             _ if !runs => Effect::Stopped,
@@ -126,7 +122,6 @@ impl Effect {
     }
 
     /// The state in one word.
-    #[must_use]
     pub fn word(&self) -> &'static str {
         match self {
             Effect::Stopped => "stopped",
@@ -137,12 +132,11 @@ impl Effect {
     }
 
     /// Whether something else takes precedence over this shared setting.
-    pub(crate) fn overrides(&self, name: &String) -> bool {
+    pub fn overrides(&self, name: &String) -> bool {
         matches!(self, Effect::Applied { overridden, .. } if overridden.contains(name))
     }
 
     /// Why the node's running server may have another value for this setting.
-    #[must_use]
     pub fn deviation(&self, name: &String) -> Option<&'static str> {
         match self {
             Effect::Applied { pending, .. } if pending.contains(name) => Some("waits for a restart"),

@@ -46,9 +46,6 @@ pub enum Manner {
 }
 
 /// The restarts in their order.
-///
-/// # Errors
-/// When a standby that is left out could not follow the primary any more.
 pub fn plan(
     primary: Option<Running<'_>>,
     standbys: &[Running<'_>],

@@ -5,7 +5,7 @@ use crate::policy::connections::MOST;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip, only_if};
 
-pub(crate) fn waking(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn waking(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(!facts.addresses.is_empty() && facts.parameters.wake_clients() != Ok(false))?;
     let settings = facts.servers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
     let allowed = settings.filter_map(|it| get(it, "max_connections").parse::<usize>().ok()).max().unwrap_or(0);

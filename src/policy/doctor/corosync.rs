@@ -15,7 +15,7 @@ const DEFAULT_TOKEN: u32 = 3000;
 const SHORT_TOKEN: u32 = 1000;
 
 /// A node is given up after the token timeout and the consensus timeout. Both grow with the number of nodes.
-pub(crate) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let keys = &facts.corosync.as_ref()?.keys;
     let number = |name| get(keys, name).parse::<u32>().ok();
     let timeouts = number("runtime.config.totem.token").zip(number("runtime.config.totem.consensus"));
@@ -37,7 +37,7 @@ pub(crate) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.overview.status.members.iter().filter(|member| !member.is_remote).count() == 2)?;
     let keys = &facts.corosync.as_ref()?.keys;
     if keys.contains_key("quorum.device.model") {
@@ -69,7 +69,7 @@ fn has_fence_delay(facts: &Facts) -> bool {
         || (is_set(facts.property("priority-fencing-delay")) && is_set(facts.meta("priority")))
 }
 
-pub(crate) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let corosync = facts.corosync.as_ref()?;
     let keys = &corosync.keys;
     only_if(keys.contains_key("quorum.device.model"))?;
@@ -94,7 +94,7 @@ pub(crate) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let corosync = facts.corosync.as_ref()?;
     let keys = &corosync.keys;
     if keys.keys().filter(|key| key.starts_with("nodelist.node.0.ring")).count() < 2 {

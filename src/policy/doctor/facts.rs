@@ -4,14 +4,10 @@ use core::net::IpAddr;
 use std::time::Duration;
 
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::facts::Silence;
 use crate::policy::pgbouncer::{Pause, Pooler};
+use crate::policy::silence::Silence;
 use crate::policy::site::facts::View;
 use crate::types::NodeName;
-
-// The path of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::findings::Facts;
 
 /// The functions that `pg_rewind` calls on its source.
 pub const REWIND_FUNCTIONS: [&str; 4] = [
@@ -23,7 +19,7 @@ pub const REWIND_FUNCTIONS: [&str; 4] = [
 
 /// What speaks against this node's archiving once it is the primary.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct BackupTool {
+pub struct BackupTool {
     /// Why the shell cannot run `archive_command`.
     pub mistake: Option<String>,
     /// A file that the primary has archived, and that `restore_command` fails to deliver here.
@@ -161,62 +157,53 @@ pub struct Systemd {
 
 /// The two sites.
 #[derive(Debug)]
-pub(crate) struct Sites {
-    pub(crate) view: View,
-    pub(crate) placement: Placement,
+pub struct Sites {
+    pub view: View,
+    pub placement: Placement,
     /// The rights that `pg_rewind` lacks at the other site, or why it cannot connect. `None` if that site is silent.
-    pub(crate) denied: Option<Known<String>>,
+    pub denied: Option<Known<String>>,
     /// The rules of the other site's `pg_hba.conf` that this node lacks. `None` if that was not looked at.
-    pub(crate) missing_rules: Option<Known<Vec<String>>>,
+    pub missing_rules: Option<Known<Vec<String>>>,
 }
 
 /// The constraints of the site's address.
 #[derive(Debug, Default)]
-pub(crate) struct Placement {
+pub struct Placement {
     /// The id of its colocation with the promoted role, and whether that is mandatory.
-    pub(crate) with_primary: Option<(String, bool)>,
+    pub with_primary: Option<(String, bool)>,
     /// A mandatory colocation keeps it with an instance.
-    pub(crate) with_instance: bool,
+    pub with_instance: bool,
     /// A rule places it by the promotion scores.
-    pub(crate) by_score: bool,
+    pub by_score: bool,
     /// The id of its order after the promotion, and whether that is mandatory.
-    pub(crate) after_promotion: Option<(String, bool)>,
-    pub(crate) after_demotion: bool,
+    pub after_promotion: Option<(String, bool)>,
+    pub after_demotion: bool,
 }
 
 /// The PgBouncers that the resource names.
 #[derive(Debug)]
-pub(crate) struct Poolers {
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) pause: Option<Pause>,
+pub struct Poolers {
+    pub addresses: Vec<IpAddr>,
+    pub pause: Option<Pause>,
     /// Each one's answer, or why none was asked.
-    pub(crate) answers: Result<Vec<Result<Pooler, String>>, String>,
+    pub answers: Result<Vec<Result<Pooler, String>>, String>,
 }
 
 /// The value of a name; empty if it has none.
-pub(crate) fn get<'a>(pairs: &'a Pairs, name: &str) -> &'a str {
+pub fn get<'a>(pairs: &'a Pairs, name: &str) -> &'a str {
     pairs.get(name).map_or("", String::as_str)
 }
 
-/// Why a node was not checked.
-pub(crate) fn silent(node: &NodeName, silence: &Silence) -> String {
-    match silence {
-        Silence::NotAsked(why) => why.clone(),
-        Silence::NoAnswer(why) => format!("{node}: {why}"),
-    }
-}
-
 /// The major version in `15.8` or `18beta1`.
-#[must_use]
 pub fn major(version: &str) -> u32 {
     version.split(|c: char| !c.is_ascii_digit()).next().and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
 /// What the manager that ran this node's server before may have left behind.
 #[derive(Debug, Default)]
-pub(crate) struct Leftovers {
+pub struct Leftovers {
     /// The contents of `postgresql.conf`.
-    pub(crate) configuration: Vec<u8>,
+    pub configuration: Vec<u8>,
     /// The units of vip-manager or keepalived that run or are enabled, each with the addresses that it names.
-    pub(crate) address_managers: Vec<(String, Vec<core::net::IpAddr>)>,
+    pub address_managers: Vec<(String, Vec<core::net::IpAddr>)>,
 }

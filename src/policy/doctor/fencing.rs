@@ -17,10 +17,10 @@ const WATCHDOG: Duration = Duration::from_secs(5);
 /// The default of `quorum.device.sync_timeout`.
 const DEVICE_SYNC: Duration = Duration::from_secs(30);
 
-pub(crate) const SOFTDOG: &str =
+pub const SOFTDOG: &str =
     "the watchdog is softdog, which resets nothing if the kernel hangs; prefer the hardware's or the hypervisor's";
 
-pub(crate) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let name = name_in_use(facts, "fencing-enabled", "stonith-enabled");
     let found = format!("{name} is false: two primaries can take writes at once");
     match facts.overview.status.has_fencing {
@@ -34,7 +34,7 @@ pub(crate) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn devices(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn devices(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for member in facts.overview.status.members.iter().filter(|it| !fences_by_watchdog(facts, it.name.as_str())) {
         let node = member.name.as_str();
         let real = facts.configuration.devices.iter().filter(|device| !device.is_watchdog);
@@ -69,7 +69,7 @@ fn can_fence(device: &Device, node: &str) -> Option<bool> {
 }
 
 /// SBD resets a node whose Pacemaker has ended. An administrator's own choice stays.
-pub(crate) fn reaction(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn reaction(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let name = name_in_use(facts, "fencing-reaction", "fence-reaction");
     if facts.property(name).is_empty() && !is_true(facts.property("have-watchdog")) {
         sheet
@@ -79,7 +79,7 @@ pub(crate) fn reaction(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (devices, status) = (&facts.configuration.devices, &facts.overview.status);
     only_if(!devices.is_empty())?;
     for Device { id, .. } in devices.iter().filter(|device| !device.is_monitored) {
@@ -105,7 +105,7 @@ pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// A device that answers its monitor may still be wired to another machine.
-pub(crate) fn drills(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn drills(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.overview.status.has_fencing)?;
     facts.require_status()?;
     let members = facts.overview.status.members.iter().filter(|it| it.role.is_some() && !it.is_remote);
@@ -118,7 +118,7 @@ pub(crate) fn drills(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Pacemaker takes a lost node for dead after `stonith-watchdog-timeout`, so its watchdog must have fired by then.
-pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (name, timeout) = (watchdog_property(facts), watchdog_timeout(facts));
     if !is_true(facts.property("have-watchdog")) {
         let value = timeout.ok_or(Skip::Inapplicable)?;

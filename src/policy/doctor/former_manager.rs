@@ -5,7 +5,7 @@ use crate::policy::findings::sheet::{Checked, Sheet};
 use crate::policy::setup::configuration::{INCLUDE_SHARED, is_patronis, reads_shared_settings_last};
 use crate::types::{as_user, for_shell};
 
-pub(crate) fn patronis_file(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn patronis_file(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let text = &facts.former_manager.as_ref()?.configuration;
     if is_patronis(text) && !reads_shared_settings_last(text) {
         let file = facts.parameters.config_file().display().to_string();
@@ -18,7 +18,7 @@ pub(crate) fn patronis_file(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn address_manager(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn address_manager(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for (unit, addresses) in &facts.former_manager.as_ref()?.address_managers {
         if let Some(address) = facts.addresses.iter().find(|address| addresses.contains(address)) {
             sheet

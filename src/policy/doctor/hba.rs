@@ -4,7 +4,7 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet};
 use crate::types::{NodeName, listed};
 
-pub(crate) fn alike(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn alike(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_reports()?;
     let overview = &facts.overview;
     let mut groups: Vec<(u64, Vec<&NodeName>)> = Vec::new();

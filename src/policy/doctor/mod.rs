@@ -8,32 +8,20 @@
 //! | finds nothing, and lacks a fact about any node | not checked |
 //! | finds nothing, and lacks nothing | ok |
 
-pub(crate) mod clients;
-pub(crate) mod corosync;
+pub mod clients;
+pub mod corosync;
 pub mod facts;
-pub(crate) mod fencing;
-pub(crate) mod former_manager;
-pub(crate) mod hba;
-pub(crate) mod node;
-pub(crate) mod operations;
-pub(crate) mod pacemaker;
-pub(crate) mod pgbouncer;
-pub(crate) mod postgresql;
-pub(crate) mod replication;
-pub(crate) mod site;
+pub mod fencing;
+pub mod former_manager;
+pub mod hba;
+pub mod node;
+pub mod operations;
+pub mod pacemaker;
+pub mod pgbouncer;
+pub mod postgresql;
+pub mod replication;
+pub mod site;
 #[cfg(test)]
-pub(crate) mod tests;
-pub(crate) mod unequal_settings;
-pub(crate) mod zones;
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub mod checks {
-    pub use crate::compat::findings::{ALL, Report, examine};
-    pub use crate::policy::findings::row::Check;
-}
-#[doc(hidden)]
-pub mod sheet {
-    pub use crate::compat::findings::Finding;
-    pub use crate::policy::findings::sheet::Grade;
-}
+pub mod tests;
+pub mod unequal_settings;
+pub mod zones;

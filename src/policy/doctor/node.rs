@@ -6,7 +6,7 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::types::{for_shell, size};
 
-pub(crate) fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let local = facts.local.as_ref()?;
     for complaint in &local.complaints {
         sheet.error(complaint);
@@ -14,11 +14,11 @@ pub(crate) fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     pass_on(Grade::Error, &local.listening, sheet)
 }
 
-pub(crate) fn upstream(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn upstream(facts: &Facts, sheet: &mut Sheet) -> Checked {
     pass_on(Grade::Error, &facts.local.as_ref()?.upstream, sheet)
 }
 
-pub(crate) fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let local = facts.local.as_ref()?;
     if let Some(text) = &local.programs {
         sheet.warn(text);
@@ -29,7 +29,7 @@ pub(crate) fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (local, role) = (facts.local.as_ref()?, &facts.parameters.pguser);
     if let Some(text) = local.login.as_ref()? {
         sheet.error(format!("{text}; see \"The agent's role\" in pgbaton-setup(7)"));
@@ -50,7 +50,7 @@ fn pass_on(grade: Grade, advice: &Known<Option<String>>, sheet: &mut Sheet) -> C
 }
 
 /// Debian's unit runs without being enabled: a generator attaches it to `postgresql.service`.
-pub(crate) fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let systemd = facts.systemd.as_ref()?;
     let starts = |unit: &String| systemd.enabled.contains(unit) && !systemd.masked.contains(unit);
     if !starts(&"pacemaker.service".to_owned()) {
@@ -79,7 +79,7 @@ pub(crate) fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let directory = below_run(&facts.parameters.pghost).ok_or(Skip::Inapplicable)?;
     let systemd = facts.systemd.as_ref()?;
     only_if(facts.servers.iter().any(|(node, _)| facts.is_here(node)))?;
@@ -92,7 +92,7 @@ pub(crate) fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn remove_ipc(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn remove_ipc(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const DROP_INS: &str = "/etc/systemd/logind.conf.d";
     facts.systemd.as_ref()?;
     if *facts.removes_ipc.as_ref()? {
@@ -115,7 +115,7 @@ fn below_run(path: &str) -> Option<&str> {
 }
 
 /// `RestoreArchivedFile` in xlogarchive.c ends recovery on a status above 125.
-pub(crate) fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let Some(status @ 126..) = facts.restore_status.as_ref()? {
         sheet.error(format!(
             "restore_command exits with {status} here, as if its program were missing or not executable; PostgreSQL \
@@ -125,7 +125,7 @@ pub(crate) fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn backup_tool(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn backup_tool(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let tool = facts.backup_tool.as_ref()?;
     if let Some(mistake) = &tool.mistake {
         sheet.error(format!("archive_command would fail on this node: {mistake}"));
@@ -139,7 +139,7 @@ pub(crate) fn backup_tool(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The server runs in Pacemaker's service. `OOMPolicy` exists from systemd 243 on.
-pub(crate) fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const DROP_INS: &str = "/etc/systemd/system/pacemaker.service.d";
     let properties = facts.systemd.as_ref()?.pacemaker.as_ref()?;
     for name in ["MemoryMax", "MemoryHigh", "MemoryLimit"] {

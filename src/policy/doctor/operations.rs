@@ -14,7 +14,7 @@ use crate::types::{Role, pacemaker_timeout, size, span};
 /// Bytes per second. Nothing measures this: checkpoints are slowed down on purpose, and doctor writes nothing.
 const ASSUMED_RATE: u64 = 50 << 20;
 
-pub(crate) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for action in ["start", "stop", "promote", "demote", "notify"] {
         compare_with_advice(facts, action, Duration::ZERO, "", sheet);
     }
@@ -36,7 +36,7 @@ fn address_timeouts(part: &Part, sheet: &mut Sheet) {
     }
 }
 
-pub(crate) fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
     compare_with_advice(facts, "reload-agent", Duration::ZERO, ": pgbaton restart has to fit into it", sheet);
     Ok(())
 }
@@ -51,7 +51,7 @@ fn compare_with_advice(facts: &Facts, action: &str, interval: Duration, why: &st
     }
 }
 
-pub(crate) fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     let runs = &facts.configuration.runs;
     // A probe borrows the timeout of a monitor.
@@ -70,7 +70,7 @@ pub(crate) fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("checkpoint_bytes")?;
     let numbers = ["checkpoint_bytes", "checkpoint_sync_ms"].map(|column| get(answer, column).parse::<u64>());
     let [Ok(bytes), Ok(sync_ms)] = numbers else {
@@ -93,7 +93,7 @@ pub(crate) fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Pacemaker tells recurring operations apart by name and interval only.
-pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let operations = &facts.overview.definition.operations;
     let is_free = |seconds: &u64| operations.iter().all(|op| op.interval != Duration::from_secs(*seconds));
     let free = |from: u64| format!("{}s", (from..u64::MAX).find(is_free).unwrap_or(from));

@@ -12,7 +12,7 @@ use crate::policy::settings::{advice_on_order, complaints_of_clone};
 use crate::types::Follow;
 use crate::types::{excerpt, for_shell, is_false, is_true, pacemaker_interval, pacemaker_score};
 
-pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (resource, clone) = (facts.resource(), facts.overview.definition.clone.as_str());
     if resource == clone {
         sheet
@@ -46,7 +46,7 @@ pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if !is_false(facts.property("start-failure-is-fatal")) {
         sheet
             .warn("start-failure-is-fatal is true: one failed start keeps a node and its WAL out of the cluster")
@@ -56,7 +56,7 @@ pub(crate) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Before 2.1.7 the scheduler adds the promotion score when it places an instance.
-pub(crate) fn stickiness(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn stickiness(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let numbers = facts.property("dc-version").split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
     let version: Vec<_> = numbers.take(3).collect();
     only_if(!version.is_empty() && version[..] < [2, 1, 7][..])?;
@@ -75,7 +75,7 @@ pub(crate) fn stickiness(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The oldest node is elected DC, and a DC refuses a node that is older than itself (`feature_set_compatible`).
-pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     // The third number does not matter for that.
     let relevant = |set: &[u32]| (set.first().copied(), set.get(1).copied());
     let newest = facts.feature_sets.iter().map(|(_, set)| relevant(set)).max();
@@ -91,7 +91,7 @@ pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn managed_address(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn managed_address(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for part in &facts.address_parts {
         if let Some((id, name)) = &part.unmanaged_by {
             sheet
@@ -102,7 +102,7 @@ pub(crate) fn managed_address(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let harm = match pacemaker_score(facts.meta("migration-threshold")) {
         1 => Some("1: a crashed primary is not restarted, although it may have the most WAL"),
         2..1_000_000 => None,
@@ -129,7 +129,7 @@ pub(crate) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for id in &facts.configuration.symmetrical_orders {
         sheet.warn(advice_on_order(id)).cure(modify("rsc_order", id, "symmetrical", "false"));
     }
@@ -200,7 +200,7 @@ fn missing_constraints(facts: &Facts, address: &Address, id: &str, sheet: &mut S
     }
 }
 
-pub(crate) fn quorum_policy(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn quorum_policy(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let policy @ ("ignore" | "freeze") = facts.property("no-quorum-policy").to_ascii_lowercase().as_str() {
         let grade = if policy == "ignore" { Grade::Error } else { Grade::Warning };
         let found = format!("no-quorum-policy is {policy}: a primary that is cut off goes on taking writes");

@@ -9,7 +9,7 @@ use crate::policy::findings::sheet::{Checked, Sheet, Skip};
 use crate::policy::pgbouncer::{Access, Pooler, no_address};
 use crate::types::span;
 
-pub(crate) fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let poolers = facts.poolers.as_ref().ok_or(Skip::Inapplicable)?;
     if poolers.addresses.is_empty() {
         sheet.error(no_address(&facts.address_parts));
@@ -39,7 +39,7 @@ pub(crate) fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let poolers = facts.poolers.as_ref().ok_or(Skip::Inapplicable)?;
     let longest = facts.parameters.pgbouncer_timeout().unwrap_or_default();
     if let Some(why) = outlasts_pause(&facts.address_parts, longest) {

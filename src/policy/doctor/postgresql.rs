@@ -14,7 +14,7 @@ use crate::policy::slots::plan::{BOUNDED_FROM, advice};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status, warning_of_commit};
 use crate::types::{Follow, NodeName, Rank, Rejoin, Role, SlotName, UseSlots, excerpt, parse_span};
 
-pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let groups = facts.grouped("version", sheet);
     let all = in_words(&groups);
     if groups.windows(2).any(|pair| major(pair[0].0) != major(pair[1].0)) {
@@ -26,7 +26,7 @@ pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The running values count. A server keeps its addresses when it is promoted.
-pub(crate) fn listen_addresses(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn listen_addresses(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (overview, addresses) = (&facts.overview, facts.addresses_of_database());
     for member in overview.status.members.iter().filter(|member| overview.is_expected(member)) {
         let node = &member.name;
@@ -48,7 +48,7 @@ pub(crate) fn listen_addresses(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for name in SIZES {
         let groups = facts.grouped(name, sheet);
         let numbers = || groups.iter().filter_map(|(value, _)| value.parse::<u32>().ok());
@@ -85,7 +85,7 @@ fn above_another_standby(facts: &Facts, values: &[(&NodeName, &str)]) -> Vec<Nod
     numbers.filter(|(_, number)| Some(*number) > lowest).map(|(node, _)| node.clone()).collect()
 }
 
-pub(crate) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
     let hints = facts.values("wal_log_hints", sheet);
     for (node, checksums) in facts.values("data_checksums", sheet) {
@@ -115,7 +115,7 @@ pub(crate) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn fsync(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn fsync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let Some(nodes) = facts.nodes_with("fsync", "off", sheet) {
         sheet.error(format!(
             "fsync is off on {nodes}: fencing cuts the power, which may corrupt the data there and lose commits; remove \
@@ -125,7 +125,7 @@ pub(crate) fn fsync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "max_slot_wal_keep_size";
     let wish = facts.parameters.slots().unwrap_or(UseSlots::No);
     only_if(wish != UseSlots::No)?;
@@ -148,7 +148,7 @@ pub(crate) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The agent creates only its own slots on the other nodes.
-pub(crate) fn slot_name(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn slot_name(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let named = facts.values("primary_slot_name", sheet).into_iter();
     for (node, name) in named.filter(|(_, name)| !name.is_empty() && SlotName::recognized(name).is_none()) {
         let lacks = |(other, slots): &(&NodeName, &str)| *other != node && slots.split(", ").all(|slot| slot != name);
@@ -164,7 +164,7 @@ pub(crate) fn slot_name(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let modes = facts.grouped("archive_mode", sheet);
     if modes.len() > 1 && modes.iter().any(|(mode, _)| *mode == "off") {
         let all = in_words(&modes);
@@ -191,7 +191,7 @@ pub(crate) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let Some(wish) = commits::wish(&facts.overview) else { return only_if(false) };
     let may_confirm =
         facts.servers.iter().filter(|(node, _)| facts.overview.durable.ranks.get(node) != Some(&Rank::Excluded));
@@ -208,7 +208,7 @@ pub(crate) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "synchronous_commit";
     only_if(commits::are_managed(&facts.overview))?;
     let of_primary = facts.primary(NAME).map(|(_, answer)| get(answer, NAME)).ok();
@@ -230,7 +230,7 @@ pub(crate) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(commits::are_managed(&facts.overview) && facts.parameters.follow() == Ok(Follow::Conninfo))?;
     let mut check = |name: &str, wanted: &str, advice: fn(Duration) -> Option<String>| {
         for (value, nodes) in facts.grouped(name, sheet) {
@@ -245,7 +245,7 @@ pub(crate) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Elsewhere PostgreSQL's own restart does no harm: only the gate makes a promotion safer than that.
-pub(crate) fn restart_after_crash(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn restart_after_crash(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "restart_after_crash";
     only_if(commits::are_managed(&facts.overview) && facts.parameters.follow() == Ok(Follow::Promoted))?;
     if let Some(nodes) = facts.nodes_with(NAME, "on", sheet) {

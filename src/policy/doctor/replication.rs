@@ -1,21 +1,21 @@
 //! Replication after a promotion: the connections that this node then needs, tried for real, and whether logical slots
 //! survive.
 
-use super::facts::{REWIND_FUNCTIONS, get, major, silent};
+use super::facts::{REWIND_FUNCTIONS, get, major};
 use crate::policy::findings::cures::{identifier, psql};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
-use crate::policy::overview::facts::Silence;
-use crate::policy::overview::silence_kind::SilenceKind;
+use crate::policy::silence::Silence;
+use crate::policy::silence::SilenceKind;
 use crate::types::{Follow, NodeName, Rejoin, quoted};
 
-pub(crate) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for (node, answer) in facts.streaming.iter().filter(|(node, _)| !facts.is_here(node)) {
         match answer {
             Ok(_) => {}
-            Err(Silence::NotAsked(why)) => sheet.unchecked(why),
+            Err(Silence::NotAsked(why)) => sheet.unchecked(&why.text),
             Err(silence) if facts.may_be_busy(node, silence) => {
-                sheet.add(Grade::Unchecked, silent(node, silence)).about(node);
+                sheet.add(Grade::Unchecked, silence.about(node).text).about(node);
             }
             Err(Silence::NoAnswer(why)) => {
                 sheet
@@ -31,7 +31,7 @@ pub(crate) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Only a refusal by `pg_hba.conf` proves anything. That name is in the message in every language.
-pub(crate) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.follow() != Ok(Follow::Promoted))?;
     let by_file = facts.local.as_ref()?.hba.as_ref()?;
     match (facts.streaming.iter().find(|(node, _)| facts.is_here(node)), by_file) {
@@ -43,13 +43,13 @@ pub(crate) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
                  samehost reject' first in pg_hba.conf, and reload"
             ));
         }
-        (Some((node, Err(silence))), None) => sheet.unchecked(silent(node, silence)),
+        (Some((node, Err(silence))), None) => sheet.unchecked(silence.about(node).text),
         (None, None) => return only_if(false),
     }
     Ok(())
 }
 
-pub(crate) fn encrypted(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn encrypted(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("plain_standbys")?;
     let standbys = get(answer, "plain_standbys");
     if !standbys.is_empty() {
@@ -60,7 +60,7 @@ pub(crate) fn encrypted(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
     for (node, answer) in facts.rewinding.iter().filter(|(node, _)| !facts.is_here(node)) {
         match answer {
@@ -70,7 +70,7 @@ pub(crate) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
             Err(silence @ Silence::NoAnswer(why)) if facts.overview.server(node).is_some() && !silence.is_late() => {
                 sheet.warn(format!("pg_rewind cannot connect to {node}: {why}; see RIGHTS in pgbaton-rejoin(7)"));
             }
-            Err(silence) => sheet.unchecked(silent(node, silence)),
+            Err(silence) => sheet.unchecked(silence.about(node).text),
         }
     }
     Ok(())
@@ -94,7 +94,7 @@ fn denied(facts: &Facts, answer: &str, sheet: &mut Sheet) {
     sheet.warn(found).cure(psql(facts, &grants));
 }
 
-pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("failover_slots")?;
     let (lasting, others) = (get(answer, "failover_slots"), get(answer, "local_slots"));
     let invalid = get(answer, "invalid_slots");
@@ -128,7 +128,7 @@ pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// With an archive, such a receiver can be given what it has missed.
-pub(crate) fn receivers_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn receivers_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("receivers_slots")?;
     let slots = get(answer, "receivers_slots");
     only_if(!slots.is_empty())?;

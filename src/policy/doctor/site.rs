@@ -5,13 +5,13 @@ use crate::policy::constraints;
 use crate::policy::findings::cures::modify;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip};
-use crate::policy::overview::facts::Silence;
+use crate::policy::silence::Silence;
 use crate::policy::site::adoption::Refusal;
 use crate::policy::site::facts::{UNBOUND, complaint, constraint_command};
 use crate::policy::site::report::is_standby;
 use crate::types::Rejoin;
 
-pub(crate) fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let sites = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     let Some(ticket) = &sites.view.site.ticket else {
         let add = constraint_command(facts.resource(), &facts.overview.definition.clone);
@@ -34,7 +34,7 @@ pub(crate) fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const DOWN: &str = "the address does not start at a standby site, which then has no standby leader";
     let Sites { view, placement, .. } = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     if let Some(text) = complaint(&facts.parameters, &facts.overview.durable.nodes) {
@@ -84,10 +84,10 @@ pub(crate) fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn other_site(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn other_site(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let Sites { view, denied, .. } = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     match &view.other {
-        Err(Silence::NotAsked(why)) => return Err(Skip::Unknown(why.clone())),
+        Err(Silence::NotAsked(why)) => return Err(Skip::Unknown(why.to_string())),
         Err(Silence::NoAnswer(why)) => {
             sheet.error(format!(
                 "the other site does not answer this node: {why}; check the parameter other_site, pg_hba.conf and the \
@@ -108,7 +108,7 @@ pub(crate) fn other_site(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(crate) fn hba(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn hba(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let sites = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     let unknown = || Skip::Unknown("the other site does not answer".to_owned());
     for line in sites.missing_rules.as_ref().ok_or_else(unknown)?.as_ref()? {

@@ -9,7 +9,7 @@ use crate::policy::lifecycle::raised::SIZES;
 use crate::types::{NodeName, SharedSettings, joined, listed};
 
 /// Nodes may differ on purpose, as a standby for reports does. So this is only a note.
-pub(crate) fn between_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn between_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for (name, groups) in differences(&facts.servers) {
         let groups = joined(groups.iter().map(|nodes| listed(nodes.iter().copied(), ", ")), " and on ");
         sheet.note(format!(

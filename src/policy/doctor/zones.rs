@@ -7,7 +7,7 @@ use crate::policy::sync::target::Wish;
 use crate::policy::sync::zones::Zones;
 use crate::types::{NodeName, Rank, excerpt, listed};
 
-pub(crate) fn sync_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn sync_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(!facts.parameters.sync_zone.is_empty())?;
     let Some(wish) = commits::wish(&facts.overview) else {
         sheet.warn("sync_zone has no effect without sync=on or sync=strict");

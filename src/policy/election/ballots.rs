@@ -77,7 +77,6 @@ pub fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
 }
 
 /// Whether all of these nodes have voted. Only the candidate judges by a ballot that it cannot read, and never by its own.
-#[must_use]
 pub fn is_complete(own: &NodeName, candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> bool {
     among.iter().all(|node| match ballot_of(node, ballots) {
         Some(Ballot::Vote(..)) => true,
@@ -87,19 +86,18 @@ pub fn is_complete(own: &NodeName, candidate: &NodeName, among: &[NodeName], bal
 }
 
 /// Whether the node could not give a better vote later, so that no refusal has to wait for its next one.
-pub(crate) fn is_settled(vote: &Vote) -> bool {
+pub fn is_settled(vote: &Vote) -> bool {
     matches!(vote, Vote::At(reach) if reach.serves && reach.to_replay == 0 && !reach.replaying && reach.unfit.is_none())
 }
 
 /// Whether only a new vote of this node can end the wait for it: `election_timeout` does not apply to a replay.
-pub(crate) fn needs_new_vote(node: &NodeName, ballots: &Ballots) -> bool {
+pub fn needs_new_vote(node: &NodeName, ballots: &Ballots) -> bool {
     matches!(vote_of(node, ballots), Vote::At(reach) if reach.replaying)
 }
 
 /// Whether this node may leave its refusal to one that has yet to vote again. It may not if the other node could miss
 /// the reason: only the candidate judges by its own agent, by its own role as a primary, and by the clock that
 /// `promote` will use.
-#[must_use]
 pub fn may_leave_refusal(verdict: &Verdict, own: &NodeName, candidate: &NodeName, ballots: &Ballots) -> bool {
     let has_unreadable = ballots.iter().any(|(_, ballot)| matches!(ballot, Ballot::Unreadable(_)));
     match verdict {
@@ -121,7 +119,6 @@ pub fn may_leave_refusal(verdict: &Verdict, own: &NodeName, candidate: &NodeName
 pub type Reported = (Position, Option<SystemId>);
 
 /// The lower bound for the final position of a node with this ballot.
-#[must_use]
 pub fn as_final_position(ballot: &Ballot) -> Option<Reported> {
     match ballot {
         Ballot::Final(position, system) => Some((*position, *system)),
@@ -132,7 +129,6 @@ pub fn as_final_position(ballot: &Ballot) -> Option<Reported> {
 }
 
 /// The lower bound for a new vote of this node, which replaces its published ballot.
-#[must_use]
 pub fn published_minimum(own: &NodeName, ballots: &Ballots, durable: Option<&Durable>) -> Option<Position> {
     match ballot_of(own, ballots)? {
         Ballot::Vote(_, before) => before.at_least(),
@@ -178,7 +174,6 @@ pub fn unheard_primary(
 }
 
 /// Whether the last primary stands for the standbys that are away ([`covers_absent`]), or may yet.
-#[must_use]
 pub fn last_primary_covers_absent(
     (own, ours): (&NodeName, Option<Position>),
     among: &[NodeName],
@@ -214,7 +209,6 @@ pub enum VoteSource {
 }
 
 /// Decides the source; `signal` is whether `standby.signal` exists.
-#[must_use]
 pub fn vote_source(state: &State, signal: bool) -> VoteSource {
     let unless_standby = |why| if signal { VoteSource::Files } else { VoteSource::AtLeastFiles(why) };
     match state {
@@ -230,13 +224,11 @@ pub fn vote_source(state: &State, signal: bool) -> VoteSource {
 }
 
 /// The objection that holds whichever nodes take part.
-#[must_use]
 pub fn objection_to_all(durable: &Durable) -> Option<Objection> {
     newer_on_record(durable, |_| false)
 }
 
 /// The objection that holds however the nodes `among` vote.
-#[must_use]
 pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, durable: &Durable) -> Option<Objection> {
     let of_bystander = |(node, ballot): &(NodeName, Ballot)| match ballot {
         Ballot::Unreadable(why) if !among.contains(node) => {
@@ -248,7 +240,6 @@ pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, durable: &D
 }
 
 /// The objection to this candidate by the entries on record, given the other nodes' votes.
-#[must_use]
 pub fn unreadable_objection(candidate: &NodeName, votes: &[(NodeName, Vote)], durable: &Durable) -> Option<Objection> {
     // The same votes replace a readable final position: see `rules::binding`.
     let has_position = |vote: &Vote| matches!(vote, Vote::At(_) | Vote::Primary | Vote::Fork(_));

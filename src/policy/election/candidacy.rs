@@ -75,8 +75,6 @@ use super::final_position::covers;
 use crate::types::{Claim, Moment, Newer, NodeName, Nodes, Position, Score, Stored, Timeline, Vote};
 
 pub use super::cause::CAME_BACK_ALONE;
-#[doc(hidden)]
-pub use crate::compat::states::came_back;
 
 /// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,25 +89,23 @@ pub struct Disqualification {
 
 impl Disqualification {
     /// A disqualification that needs no confirmation, of a node that lacks an unknown amount of WAL.
-    pub(crate) fn because(cause: Cause, since: Moment) -> Disqualification {
+    pub fn because(cause: Cause, since: Moment) -> Disqualification {
         Disqualification { from: None, since: since.compact(), why: Reason::Confirmed(cause).to_string() }
     }
 
     /// What happened, for decisions.
-    pub(crate) fn reason(&self) -> Reason {
+    pub fn reason(&self) -> Reason {
         Reason::parse(&self.why)
     }
 
     /// A disqualification by a primary that may be cut off without knowing it yet. In that case only the primary's own
     /// copy of the configuration has it, and the node is promoted regardless.
-    #[must_use]
     pub fn unconfirmed(from: Option<Position>, since: String, why: &str) -> Disqualification {
         Disqualification { from, since, why: Reason::Unconfirmed(Cause::parse(why)).to_string() }
     }
 
     /// The confirmed form of an unconfirmed disqualification. It applies once a primary has had quorum after writing
     /// it: the node then either has it too, or is in the losing partition.
-    #[must_use]
     pub fn confirmed(&self) -> Option<Disqualification> {
         match self.reason() {
             Reason::Unconfirmed(cause) => {
@@ -198,7 +194,6 @@ pub enum Objection {
 }
 
 /// The objection to a node, if any; `timeline` is where its WAL ends, if known.
-#[must_use]
 pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnRecord) -> Option<Objection> {
     if let Some(lacks) = on_record.lacks.get(node) {
         return Some(Objection::Disqualified(lacks.clone()));
@@ -209,9 +204,6 @@ pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnReco
 }
 
 /// Checks that a node at this position may be promoted, given the votes of the others.
-///
-/// # Errors
-/// The objection to the node.
 pub fn confirm(
     node: &NodeName,
     position: Position,
@@ -227,7 +219,6 @@ pub fn confirm(
 /// Whether a node is a candidate despite an objection, because a standby without objection (the last primary or
 /// another) has what it lacks. If a ban keeps that standby from promotion, this node is promoted after fetching all of
 /// it; the election enforces that ([`confirm`]).
-#[must_use]
 pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, standbys: &[NodeName]) -> bool {
     // The last primary itself waits for all nodes: see [`reinstates_itself`].
     let Some((last, timeline)) = on_record.last.as_ref().filter(|(last, _)| last != node) else { return false };
@@ -247,7 +238,6 @@ pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, sta
 }
 
 /// Whether another node may have been primary while this one was away, and no present node would know.
-#[must_use]
 pub fn may_have_been_passed_over(
     own: &NodeName,
     nodes: &[NodeName],
@@ -273,7 +263,6 @@ pub fn may_have_been_passed_over(
 
 /// Whether so few nodes are present that an absent standby may have commits that none of them has. They can still have
 /// quorum by the vote of a booting node: Pacemaker fences that node, and promotes before Corosync notices the loss.
-#[must_use]
 pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecord) -> bool {
     let Some((last, _)) = &on_record.last else { return false };
     let may_have_more =
@@ -283,7 +272,6 @@ pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecor
 
 /// Whether the last primary's vote and final position cover the absent standbys. It has all their WAL unless it came
 /// back without its data or its WAL, in which case it reports less than this node has.
-#[must_use]
 pub fn covers_absent(vote: Option<&Vote>, left: Option<Position>, ours: Option<Position>) -> bool {
     if let Some(Vote::At(_) | Vote::Primary | Vote::Fork(_)) = vote {
         return true;
@@ -293,13 +281,11 @@ pub fn covers_absent(vote: Option<&Vote>, left: Option<Position>, ours: Option<P
 }
 
 /// Whether the last primary, which disqualified itself because it came back alone, may reinstate itself.
-#[must_use]
 pub fn reinstates_itself(own: &NodeName, nodes: &[NodeName], standbys: &[NodeName], on_record: &OnRecord) -> bool {
     disqualified_itself(own, on_record) && nodes.iter().all(|node| node == own || standbys.contains(node))
 }
 
 /// Whether this node is the last primary and has disqualified itself for coming back alone.
-#[must_use]
 pub fn disqualified_itself(own: &NodeName, on_record: &OnRecord) -> bool {
     let is_last = on_record.last.as_ref().is_some_and(|(last, _)| last == own);
     let reason = on_record.lacks.get(own).map(Disqualification::reason);
@@ -310,7 +296,6 @@ pub fn disqualified_itself(own: &NodeName, on_record: &OnRecord) -> bool {
 /// the standbys, so each one without objection is a candidate and the election decides. With a primary an earlier score
 /// is stale, and the primary will set a new one. Minus infinity is used rather than no score, because a constraint of
 /// plus infinity would otherwise demote the primary in favour of this node.
-#[must_use]
 pub fn score_at_start(now: Option<Score>, may_stand: bool) -> Option<Score> {
     match (may_stand, now) {
         (false, _) => Some(Score::NEVER),
@@ -320,7 +305,6 @@ pub fn score_at_start(now: Option<Score>, may_stand: bool) -> Option<Score> {
 }
 
 /// Whether a standby whose score forbids promotion becomes a candidate again.
-#[must_use]
 pub fn stands_again(now: Option<Score>, promoted_elsewhere: bool, objected: bool) -> bool {
     !now.is_some_and(Score::allows_promotion) && !promoted_elsewhere && !objected
 }
@@ -330,14 +314,13 @@ pub fn stands_again(now: Option<Score>, promoted_elsewhere: bool, objected: bool
 pub const CUT_OFF: Duration = Duration::from_secs(90);
 
 /// Whether this node counts as having been away, given how long ago it was stopped without quorum.
-#[must_use]
 pub fn was_cut_off(own: &NodeName, stopped_without_quorum: Option<Duration>, on_record: &OnRecord) -> bool {
     let was_another = on_record.last.as_ref().is_some_and(|(last, _)| last != own);
     was_another && stopped_without_quorum >= Some(CUT_OFF)
 }
 
 /// The cause with which a node disqualifies itself when the cluster may have gone on without it.
-pub(crate) fn cause_on_return(own: &NodeName, on_record: &OnRecord) -> Cause {
+pub fn cause_on_return(own: &NodeName, on_record: &OnRecord) -> Cause {
     match &on_record.last {
         Some((last, _)) if last != own => Cause::CameBackInMinority { node: own.clone(), last: last.clone() },
         Some(_) | None => Cause::CameBackAlone(Some(own.clone())),
@@ -356,9 +339,6 @@ pub struct DoubtFacts<'a> {
 }
 
 /// Whether a node has just come back, and another may have been the primary meanwhile.
-///
-/// # Errors
-/// That of a question that had to be asked.
 pub fn doubts_on_return<E>(
     DoubtFacts { own, nodes, on_record }: DoubtFacts<'_>,
     stopped_without_quorum: Option<Duration>,
@@ -376,9 +356,6 @@ pub fn doubts_on_return<E>(
 
 /// Whether a node votes `among` so few that an absent standby may have more WAL. `doubted` is the timeline on which it
 /// last disqualified itself.
-///
-/// # Errors
-/// That of a question that had to be asked.
 pub fn doubts_in_minority<E>(
     DoubtFacts { own, nodes, on_record }: DoubtFacts<'_>,
     among: &[NodeName],

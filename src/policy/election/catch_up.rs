@@ -22,7 +22,6 @@ use crate::types::{Conninfo, Failure, NodeName};
 
 /// The lines, or `None` if the connection string contains a line break. They also clear the slot, which may not exist
 /// on that upstream, and the apply delay: a delayed standby requests no WAL until it has replayed what it has.
-#[must_use]
 pub fn lines(conninfo: &Conninfo) -> Option<String> {
     let text = conninfo.expose();
     let lines = format!("{}\nprimary_slot_name = ''\nrecovery_min_apply_delay = '0'\n", conninfo.as_setting());
@@ -30,14 +29,12 @@ pub fn lines(conninfo: &Conninfo) -> Option<String> {
 }
 
 /// The text to append to `settings`, whose last line may lack its newline.
-#[must_use]
 pub fn added(settings: &str, lines: &str) -> String {
     let gap = if settings.is_empty() || settings.ends_with('\n') { "" } else { "\n" };
     format!("{gap}{lines}")
 }
 
 /// `settings` without the lines that were `added` to `before`. Lines that are no longer there are ignored.
-#[must_use]
 pub fn without(settings: &str, before: &str, added: &str) -> String {
     if settings.strip_prefix(before) == Some(added) {
         return before.to_owned();
@@ -56,9 +53,6 @@ pub fn without(settings: &str, before: &str, added: &str) -> String {
 
 /// Checks the votes after a fetch. `among` are the remaining voters; `hidden` is the source if it had only reported a
 /// minimum.
-///
-/// # Errors
-/// When the election has to be held again.
 pub fn refuse_stale_votes(
     own: &NodeName,
     among: &[NodeName],

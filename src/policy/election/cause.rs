@@ -23,7 +23,7 @@ const SITE_ACTIVATED: &str = "this site was activated with WAL up to {} on timel
 
 /// What happened to a disqualified node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub enum Cause {
     /// The primary found it this many bytes behind.
     BeyondMaxlag(u64),
     /// The primary has missed it.
@@ -48,7 +48,7 @@ pub(crate) enum Cause {
 
 /// A cause, and whether the disqualified node is known to have heard of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub enum Reason {
     /// The node wrote it itself, or a primary had quorum after writing it.
     Confirmed(Cause),
     /// The primary that wrote it may have been cut off, so the node may have been promoted regardless.
@@ -56,7 +56,7 @@ pub(crate) enum Reason {
 }
 
 impl Reason {
-    pub(crate) fn parse(words: &str) -> Self {
+    pub fn parse(words: &str) -> Self {
         match words.strip_suffix(UNCONFIRMED) {
             Some(cause) => Self::Unconfirmed(Cause::parse(cause)),
             None => Self::Confirmed(Cause::parse(words)),
@@ -74,7 +74,7 @@ impl fmt::Display for Reason {
 }
 
 impl Cause {
-    pub(crate) fn parse(words: &str) -> Self {
+    pub fn parse(words: &str) -> Self {
         Self::parse_known(words).unwrap_or_else(|| Self::Other(words.to_owned()))
     }
 

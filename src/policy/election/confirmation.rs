@@ -44,7 +44,6 @@ pub enum Step<'a> {
 }
 
 /// The step that follows from the verdict on this round.
-#[must_use]
 pub fn next<'a>(round: Round<'a>, verdict: &'a Verdict) -> Step<'a> {
     match verdict {
         Verdict::Promote(grounds) => {

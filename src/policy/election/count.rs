@@ -62,22 +62,15 @@ pub trait Questions {
     fn major_version(&self) -> Option<u32>;
 
     /// The facts for objections to nodes on these timelines.
-    ///
-    /// # Errors
-    /// When the timeline reservations are needed and cannot be read.
     fn on_record(&self, durable: &Durable, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Self::Error>;
 }
 
 /// The verdict on the candidate.
-///
-/// # Errors
-/// When [`Questions::on_record`] fails.
 pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Error> {
     verdict_by(judge, round, ask)
 }
 
 /// The same with another rule in place of [`judge`]. The model checker shows by it that each part of that is needed.
-#[doc(hidden)]
 pub fn verdict_by<Q: Questions>(
     judge: fn(&NodeName, &Poll<'_>, &OnRecord) -> Verdict,
     round: Round<'_>,

@@ -39,7 +39,6 @@ use crate::policy::sync::guards::covers;
 use crate::types::{NodeName, Nodes, Position, Recorded, Vote};
 
 /// The objection to every candidate while only these nodes can report a position.
-#[must_use]
 pub fn uncovered(recorded: &Recorded, voters: &Nodes) -> Option<Objection> {
     match recorded {
         Recorded::Absent => None,
@@ -54,7 +53,6 @@ pub fn uncovered(recorded: &Recorded, voters: &Nodes) -> Option<Objection> {
 /// The verdict with the record taken into account. The rules have seen to it that no voter has more than the candidate
 /// has, or will have fetched. A candidate does not yield to a node that would be refused too: it would keep its score,
 /// and Pacemaker would pick the two in turn without end.
-#[must_use]
 pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, votes: &[(NodeName, Vote)]) -> Verdict {
     if !matches!(verdict, Verdict::Promote(_) | Verdict::CatchUp { .. } | Verdict::Yield { .. }) {
         return verdict;
@@ -71,7 +69,6 @@ pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, 
 }
 
 /// Whether a final position holds no acknowledged commit that voters who cover the record lack, `ours` being the best.
-#[must_use]
 pub fn is_unacknowledged(left: Position, ours: Position, recorded: &Recorded, durable: &Durable) -> bool {
     let is_reached = |node: &NodeName| durable.confirmed.get(node).is_some_and(|confirmed| ours >= *confirmed);
     let vouches = |(node, at, _): &(NodeName, Position, _)| {
@@ -81,7 +78,6 @@ pub fn is_unacknowledged(left: Position, ours: Position, recorded: &Recorded, du
 }
 
 /// The position with which a node's disqualification lapses, if it can.
-#[must_use]
 pub fn lapses_at(node: &NodeName, durable: &Durable) -> Option<Position> {
     let recorded = durable.claim.for_system(|| Some(durable.record.as_ref()?.system));
     recorded.claim().filter(|claim| claim.copies > 1 && claim.nodes.contains(node))?;

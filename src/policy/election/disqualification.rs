@@ -100,7 +100,6 @@ enum Follows {
 }
 
 /// Decides for all nodes.
-#[must_use]
 pub fn plan(view: &View<'_>) -> Plan {
     let mut plan = Plan::default();
     for node in view.nodes.iter().chain(view.disqualified.difference(view.nodes)) {
@@ -153,14 +152,12 @@ pub const UNMONITORED: Duration = Duration::from_secs(120);
 
 /// Whether it is long since a monitor last found the instance running. A time in the future was noted before a reboot;
 /// if none is noted, the agent stopped the server itself.
-#[must_use]
 pub fn went_unmonitored(watched_ms: Option<i64>, now_ms: i64) -> bool {
     let since = watched_ms.and_then(|watched| u64::try_from(now_ms - watched).ok());
     since.is_some_and(|ms| Duration::from_millis(ms) > UNMONITORED)
 }
 
 /// The primary that may have written WAL while this node was not monitored, as a message names it.
-#[must_use]
 pub fn may_have_gone_on<'a>(own: &NodeName, record: Option<&'a Result<Record, Newer>>) -> Option<&'a str> {
     match record? {
         Ok(record) => (record.primary != *own).then(|| record.primary.as_str()),
@@ -185,7 +182,6 @@ pub enum StandbyStep {
 }
 
 /// Decides the step. `streams` is `None` if that cannot be seen.
-#[must_use]
 pub fn standby_step(streams: Option<bool>, away: Duration, noted: &Heartbeats, said: &Heartbeats) -> StandbyStep {
     match streams {
         Some(true) => return StandbyStep::Reset,

@@ -52,7 +52,6 @@ pub struct Durable {
 
 impl Durable {
     /// The facts for objections, without the witnesses of promotions, which need a separate query.
-    #[must_use]
     pub fn on_record(&self) -> OnRecord {
         let last = self.record.as_ref().map(|last| (last.primary.clone(), last.history.last().timeline));
         OnRecord {
@@ -64,13 +63,11 @@ impl Durable {
     }
 
     /// Whether an administrator has given up this final position of the node.
-    #[must_use]
     pub fn is_given_up(&self, node: &NodeName, left: Position) -> bool {
         is_given_up(left, self.given_up.get(node).copied())
     }
 
     /// The last primary's position at its promotion, unless an administrator has given that up.
-    #[must_use]
     pub fn had_at_fork(&self) -> Option<(NodeName, Position)> {
         let last = self.record.as_ref()?;
         let had = before_fork(&last.history).filter(|had| !self.is_given_up(&last.primary, *had))?;
@@ -79,19 +76,16 @@ impl Durable {
 
     /// Whether a final position belongs to this node's database; a node without one goes by the record. A major upgrade
     /// creates a new database, for which the old one's positions mean nothing.
-    #[must_use]
     pub fn is_of_this(&self, left: Option<SystemId>, own: Option<SystemId>) -> bool {
         left.is_none() || left == own.or(self.record.as_ref().map(|record| record.system))
     }
 
     /// Whether a final position counts: it belongs to this database and has not been given up.
-    #[must_use]
     pub fn counts(&self, (node, at, system): &(NodeName, Position, Option<SystemId>), own: Option<SystemId>) -> bool {
         self.is_of_this(*system, own) && !self.is_given_up(node, *at)
     }
 
     /// Whether a final position of this node is on record, given up or not.
-    #[must_use]
     pub fn has_final_position(&self, node: &NodeName) -> bool {
         self.given_up.contains_key(node)
             || self.final_positions.iter().any(|(of, ..)| of == node)
@@ -99,19 +93,16 @@ impl Durable {
     }
 
     /// Why this entry cannot be read, if that is so.
-    #[must_use]
     pub fn why_unreadable(&self, entry: &Stored) -> Option<Newer> {
         self.unreadable.iter().find(|(found, _)| found == entry).map(|(_, why)| *why)
     }
 
     /// The highest timeline that is known to be used or reserved.
-    #[must_use]
     pub fn highest_timeline(&self) -> Option<Timeline> {
         self.record.as_ref().map(|record| record.history.last().timeline).max(self.announced)
     }
 
     /// Whether the record has reached the announced timeline, which makes the announcement obsolete.
-    #[must_use]
     pub fn announced_is_on_record(&self) -> bool {
         let last = self.record.as_ref().map(|record| record.history.last().timeline);
         self.announced.is_some() && self.announced <= last

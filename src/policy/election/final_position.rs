@@ -62,7 +62,6 @@ pub enum FinalPosition {
 }
 
 /// Decides the final position of the instance.
-#[must_use]
 pub fn final_position(facts: &Facts) -> FinalPosition {
     match facts.checkpoint {
         _ if facts.is_void => facts.reported.map_or(FinalPosition::Nothing, FinalPosition::At),
@@ -73,20 +72,17 @@ pub fn final_position(facts: &Facts) -> FinalPosition {
 }
 
 /// Whether the final position is stored permanently; `restarts` is whether the same transition starts the instance.
-#[must_use]
 pub fn is_permanent(facts: &Facts, restarts: bool) -> bool {
     let is_soon_overtaken = facts.role == Role::Standby && facts.primary_elsewhere;
     !(restarts || is_soon_overtaken)
 }
 
 /// Whether an administrator has given up this final position.
-#[must_use]
 pub fn is_given_up(left: Position, given_up: Option<Position>) -> bool {
     given_up.is_some_and(|until| covers(until, left))
 }
 
 /// Whether a node with the final position `left` has all WAL up to `until`.
-#[must_use]
 pub fn covers(left: Position, until: Position) -> bool {
     until <= Position { end: Lsn(left.end.0.saturating_add(RECORD)), ..left }
 }
@@ -94,7 +90,6 @@ pub fn covers(left: Position, until: Position) -> bool {
 /// Whether this node's final position is obsolete because the primary on record has that WAL. That is this node, or a
 /// present one on whose timeline this node streams, from any upstream. Streaming alone is not enough: the upstream may
 /// be a standby that has less.
-#[must_use]
 pub fn is_overtaken(
     (own, role, timeline): (&NodeName, Role, Timeline),
     on_record: Option<(&NodeName, Timeline)>,
@@ -109,13 +104,11 @@ pub fn is_overtaken(
 /// Whether the last primary's position at its promotion counts as a final position. It does while a voter has no valid
 /// data: the previous primary may have had the only other copy, and is being rewound. Any node on the last timeline has
 /// more.
-#[must_use]
 pub fn fork_binds(votes: &[(NodeName, Vote)]) -> bool {
     votes.iter().any(|(_, vote)| *vote == Vote::Void)
 }
 
 /// The last byte that the last primary had at its promotion; `None` on a first timeline.
-#[must_use]
 pub fn before_fork(record: &History) -> Option<Position> {
     let end = record.last().begin;
     (end > Lsn(0)).then(|| last_before(Position { timeline: record.timeline_at(end), end }))
@@ -123,13 +116,11 @@ pub fn before_fork(record: &History) -> Option<Position> {
 
 /// The last byte before an end of WAL. A final position points at something that the node has, so a node whose WAL ends
 /// there or earlier lacks it. For a primary it is the start of the shutdown checkpoint.
-#[must_use]
 pub fn last_before(end: Position) -> Position {
     Position { end: Lsn(end.end.0.saturating_sub(1)), ..end }
 }
 
 /// The lowest possible end of WAL of a node with this final position.
-#[must_use]
 pub fn end_after(left: Position) -> Position {
     Position { end: Lsn(left.end.0.saturating_add(1)), ..left }
 }

@@ -21,7 +21,6 @@ use crate::policy::standby_health::{Progress, judge_receiver};
 use crate::types::{Lsn, NodeName, SenderState};
 
 /// The nodes that should stream from this primary. `members` are the nodes of the cluster, if known.
-#[must_use]
 pub fn expected(
     scored: &[&NodeName],
     connected: &[Connected],
@@ -35,13 +34,11 @@ pub fn expected(
 }
 
 /// Whether a connection is still waiting for its first WAL.
-#[must_use]
 pub fn is_starting(standby: &Connected) -> bool {
     standby.state == SenderState::Startup
 }
 
 /// Whether the primary publishes its oldest WAL, and archives what it cannot send.
-#[must_use]
 pub fn publishes_oldest_wal(scored: &[&NodeName], connected: &[Connected]) -> bool {
     !scored.iter().all(|node| connected.iter().any(|standby| standby.name == **node && !is_starting(standby)))
 }
@@ -56,7 +53,6 @@ pub fn switches_segment(connected: &[Connected], seen_before: bool, running: imp
 }
 
 /// How many of the expected nodes are streaming.
-#[must_use]
 pub fn count_streaming(expected: &BTreeSet<NodeName>, connected: &[Connected]) -> usize {
     let streams = |standby: &Connected| matches!(standby.state, SenderState::Streaming | SenderState::Hidden);
     expected.iter().filter(|node| connected.iter().any(|standby| standby.name == **node && streams(standby))).count()
@@ -64,7 +60,7 @@ pub fn count_streaming(expected: &BTreeSet<NodeName>, connected: &[Connected]) -
 
 /// Takes in how far the standbys have flushed. A node keeps its entry while it is not connected, since one that is sent
 /// the same WAL again and again comes and goes.
-pub(crate) fn note_progress(noted: &mut BTreeMap<String, Progress>, connected: &[Connected], end: Lsn, now_ms: u64) {
+pub fn note_progress(noted: &mut BTreeMap<String, Progress>, connected: &[Connected], end: Lsn, now_ms: u64) {
     for standby in connected {
         // A connection that has died may linger beside the node's new one, until `wal_sender_timeout`.
         let connections = connected.iter().filter(|other| other.name == standby.name);
@@ -77,7 +73,7 @@ pub(crate) fn note_progress(noted: &mut BTreeMap<String, Progress>, connected: &
 }
 
 /// Whether the standby lacks WAL, and flushes none.
-pub(crate) fn is_stalled(standby: &Connected, noted: &BTreeMap<String, Progress>, now_ms: u64) -> bool {
+pub fn is_stalled(standby: &Connected, noted: &BTreeMap<String, Progress>, now_ms: u64) -> bool {
     standby.flushed.is_some() && judge_receiver(noted.get(standby.name.as_str()).copied(), now_ms).is_stalled()
 }
 

@@ -92,7 +92,6 @@ pub struct Line<'a> {
 /// Where an instance forked from the history on record onto a manually created timeline that no promotion by the agent
 /// reserved; `None` if it did not. An older timeline that nobody saw being created is no fork: it may be the only copy
 /// left.
-#[must_use]
 pub fn fork(line: &Line<'_>) -> Option<Position> {
     let (Line { history, record, by_hand }, last) = (line, line.history.last());
     let begin = by_hand.then_some(last.begin);
@@ -107,7 +106,6 @@ pub fn fork(line: &Line<'_>) -> Option<Position> {
 
 /// Whether a manually created timeline continues from all final positions on record (`left`): the database was run
 /// without the cluster, and no node has more. Positions from before the last primary are ignored.
-#[must_use]
 pub fn goes_on(history: &History, record: &History, left: &[Position]) -> bool {
     let has_record = history.stretches().iter().any(|stretch| stretch.is_same(&record.last()));
     let mut left = left.iter().filter(|left| left.timeline >= record.last().timeline).peekable();
@@ -116,7 +114,6 @@ pub fn goes_on(history: &History, record: &History, left: &[Position]) -> bool {
 
 /// The timeline of a manually promoted primary, unless the history on record has it. A primary that was only started
 /// manually is on a timeline that may be the cluster's.
-#[must_use]
 pub fn made_by_hand(history: &History, record: &History) -> Option<Stretch> {
     let last = history.last();
     (!record.stretches().iter().any(|stretch| stretch.is_same(&last))).then_some(last)
@@ -124,13 +121,11 @@ pub fn made_by_hand(history: &History, record: &History) -> Option<Stretch> {
 
 /// Whether a manually started primary writes on the cluster's current timeline: a start without `standby.signal`
 /// creates no new one. On an older timeline it writes past the fork, which can be detected.
-#[must_use]
 pub fn writes_beside(history: &History, record: &History) -> bool {
     history.last().is_same(&record.last())
 }
 
 /// The timeline that a promotion has to create: one above the instance's `own` and the highest known to be `used`.
-#[must_use]
 pub fn next_timeline(own: Timeline, used: Option<Timeline>) -> Timeline {
     Timeline(used.unwrap_or(own).max(own).0.saturating_add(1))
 }
@@ -181,7 +176,6 @@ pub enum Descent {
 }
 
 /// Decides whether the instance's timeline belongs to the cluster.
-#[must_use]
 pub fn descent(facts: &TimelineFacts<'_>, evidence: &dyn Evidence) -> Descent {
     let TimelineFacts { timeline, record, by_hand, wrote_on } = *facts;
     let last = record.last().timeline;

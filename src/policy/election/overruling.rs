@@ -16,7 +16,7 @@ use crate::types::{NodeName, Position, Stored};
 
 /// One change to what the election goes by.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Overruling {
+pub enum Overruling {
     GiveUp(NodeName, Position),
     /// The node has WAL at least up to that position.
     Stop(NodeName, Position),
@@ -25,7 +25,7 @@ pub(crate) enum Overruling {
 }
 
 impl Overruling {
-    pub(crate) fn of(verdict: &Verdict, candidate: &NodeName) -> Option<Self> {
+    pub fn of(verdict: &Verdict, candidate: &NodeName) -> Option<Self> {
         match verdict {
             Verdict::DataElsewhere { node, theirs, .. } => Some(Self::GiveUp(node.clone(), *theirs)),
             Verdict::DataInFork { node, theirs, .. } | Verdict::Hidden { node, theirs, .. } => {

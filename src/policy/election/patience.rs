@@ -34,7 +34,6 @@ pub struct Noted {
 }
 
 /// When the election began in which a candidate is picked now. A time in the future was noted before a reboot.
-#[must_use]
 pub fn begin(noted: Noted, now: u64) -> u64 {
     let (Some(since), Some(seen)) = (noted.since, noted.seen) else { return now };
     let gap = now.checked_sub(seen).map(Duration::from_millis);
@@ -45,7 +44,6 @@ pub fn begin(noted: Noted, now: u64) -> u64 {
 pub type Voters = BTreeMap<String, u64>;
 
 /// Adds the nodes that are due to vote now; the `noted` ones are kept only if the same election `goes_on`.
-#[must_use]
 pub fn voters(noted: &Voters, among: &[NodeName], goes_on: bool, now: u64) -> Voters {
     let mut voters = if goes_on { noted.clone() } else { Voters::new() };
     for node in among {
@@ -56,7 +54,6 @@ pub fn voters(noted: &Voters, among: &[NodeName], goes_on: bool, now: u64) -> Vo
 
 /// Whether the wait is over: the timeout has passed for the election and for every node that has reported no position.
 /// A node that is not among the `voters` has just joined.
-#[must_use]
 pub fn is_over(since: u64, voters: &Voters, votes: &[(NodeName, Vote)], now: u64, timeout: Duration) -> bool {
     let has_waited = |since: u64| Duration::from_millis(now.saturating_sub(since)) >= timeout;
     let mut silent = votes.iter().filter(|(_, vote)| matches!(vote, Vote::Silent | Vote::Unknown { .. }));
@@ -79,7 +76,6 @@ pub enum Wait {
 }
 
 /// The wait for these nodes; `picked` is how often in a row the candidate was picked.
-#[must_use]
 pub fn wait_for(others: &[(NodeName, Vote)], picked: u32, unmanaged: &[NodeName]) -> Wait {
     if others.is_empty() || others.iter().any(|(_, vote)| *vote != Vote::Silent) {
         Wait::No
@@ -99,7 +95,6 @@ const PAUSE: Duration = Duration::from_secs(8);
 
 /// Whether a candidate that was excluded may stand again now. The pause also counts from when it last `stood`: under
 /// load Pacemaker notifies one node at a time, and another may exclude the candidate before it learns that it was picked.
-#[must_use]
 pub fn may_stand_again(noted: Noted, stood: Option<u64>, now: u64) -> bool {
     let ago = |then: Option<u64>| then.and_then(|then| now.checked_sub(then)).map(Duration::from_millis);
     let (Some(age), Some(pause)) = (ago(noted.since), ago(noted.seen)) else { return true };
@@ -108,7 +103,6 @@ pub fn may_stand_again(noted: Noted, stood: Option<u64>, now: u64) -> bool {
 
 /// How often in a row this candidate was picked and not promoted, this time included; `before` was picked so many
 /// `times`.
-#[must_use]
 pub fn times_picked(candidate: &NodeName, before: Option<&str>, times: u32) -> u32 {
     if before == Some(candidate.as_str()) { times.saturating_add(1).max(2) } else { 1 }
 }
@@ -116,7 +110,6 @@ pub fn times_picked(candidate: &NodeName, before: Option<&str>, times: u32) -> u
 /// Whether another node's promotion has decided the election. Pacemaker also notifies after a failed promotion (seen
 /// with 2.1.5); one that passed the election has `reserved` a higher timeline than was `noted`. If that is unknown it
 /// counts as decided, so that nobody is left out of the next election too soon.
-#[must_use]
 pub fn is_decided(reserved: Option<Option<u32>>, noted: Option<u32>) -> bool {
     reserved.is_none_or(|number| number > noted)
 }

@@ -25,10 +25,10 @@ use super::rules::{Ground, Grounds};
 use crate::types::{NodeName, Position, Record, Score, SystemId, Timeline, Vote};
 
 /// How long the server stays down at most. Meanwhile it serves neither reads nor WAL.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(120);
+pub const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
 /// A start in an election that has picked this node so often launches a standby: its promotions have failed.
-pub(crate) const ATTEMPTS: u32 = 2;
+pub const ATTEMPTS: u32 = 2;
 
 /// Why the server has to be promoted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +55,11 @@ impl fmt::Display for Obstacle {
 }
 
 /// Whether the record names this node, with the database and the timeline of its shutdown checkpoint.
-#[must_use]
 pub fn is_last_primary(own: &NodeName, system: SystemId, timeline: Timeline, record: Option<&Record>) -> bool {
     record.is_some_and(|it| it.primary == *own && it.system == system && it.history.last().timeline == timeline)
 }
 
 /// What keeps the winner of an election from resuming, if anything. `present` are the nodes in the cluster.
-#[must_use]
 pub fn obstacle(
     own: &NodeName,
     system: SystemId,
@@ -101,7 +99,6 @@ fn may_have_more(ground: &Ground) -> bool {
 
 /// The score with which the waiting node wins against the standbys, which have the same WAL and may still have their
 /// ranks. `None` if it has that already, or must not be promoted.
-#[must_use]
 pub fn score(now: Option<Score>) -> Option<Score> {
     now.is_some_and(|now| now.allows_promotion() && now < Score::PRIMARY).then_some(Score::ELECTED)
 }

@@ -155,7 +155,6 @@ impl<'a> Count<'a> {
     }
 
     /// The argument of [`super::count::verdict`].
-    #[must_use]
     pub fn round(&self) -> Round<'_> {
         Round {
             candidate: self.notification.candidate,
@@ -206,7 +205,6 @@ pub enum Left {
 }
 
 /// The step that follows from the facts so far.
-#[must_use]
 pub fn next<'a>(notification: Notification<'a>, facts: &'a Facts) -> Step<'a> {
     let Notification { own, candidate, voters, .. } = notification;
     if !voters.contains(own) {

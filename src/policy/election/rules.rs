@@ -56,7 +56,6 @@ const LITTLE: u64 = 64 << 20;
 /// large amount is fetched only after the candidate was excluded and still nobody else was promoted: a preference for
 /// it is not worth a long outage, and promoting the other node is quicker if allowed. The same holds for an unfit
 /// candidate: the stickiness of the address may have picked it again, and another is picked only once it is excluded.
-#[must_use]
 pub fn insists(picked: u32, theirs: Position, ours: &Vote) -> bool {
     let is_quick = |ours: &Reach| ours.unfit.is_none() && theirs.end.bytes_beyond(ours.end()) <= LITTLE;
     picked >= if ours.reach().is_some_and(is_quick) { 2 } else { 3 }
@@ -66,7 +65,6 @@ pub fn insists(picked: u32, theirs: Position, ours: &Vote) -> bool {
 /// its own. It then cannot fetch that timeline. If the record does not say, the fetch is tried. WAL that was received
 /// but not replayed is no obstacle (`rescanLatestTimeLine` in xlogrecovery.c): a lost primary often leaves a partial
 /// record there.
-#[must_use]
 pub fn has_diverged(own: &Vote, votes: &[(NodeName, Vote)], record: Option<&History>) -> bool {
     let (Vote::At(ours), Some(record)) = (own, record) else { return false };
     let is_younger = |timeline: Timeline| timeline > ours.position.timeline;
@@ -175,7 +173,6 @@ pub enum Verdict {
 }
 
 /// Decides by the votes, then by what is on record.
-#[must_use]
 pub fn judge(candidate: &NodeName, poll: &Poll<'_>, on_record: &OnRecord) -> Verdict {
     let verdict = decide(poll);
     let position = match (&verdict, poll.own) {
@@ -190,7 +187,6 @@ pub fn judge(candidate: &NodeName, poll: &Poll<'_>, on_record: &OnRecord) -> Ver
 }
 
 /// Decides by the votes alone. Their order does not matter.
-#[must_use]
 pub fn decide(poll: &Poll<'_>) -> Verdict {
     let verdict = compare(poll);
     let waits_for = match &verdict {
@@ -406,7 +402,6 @@ fn furthest_final_position(left: &[(NodeName, Position)], ours: Position) -> Opt
 /// The final positions that bind this election. Those of the candidate, of nodes that reported a position and of forked
 /// nodes are superseded by their votes. That of a voter that cannot report a position, or has no valid data yet, still
 /// binds.
-#[must_use]
 pub fn binding(
     left: &[(NodeName, Position)],
     candidate: &NodeName,
@@ -420,7 +415,6 @@ pub fn binding(
 /// The voters for the final check of a promotion: every node that any vote since the last promotion lists. The
 /// candidate may have missed the notification of the current election, and its earlier vote does not list nodes that
 /// have joined since.
-#[must_use]
 pub fn electorate<'a>(votes: impl IntoIterator<Item = (&'a NodeName, &'a [NodeName])>) -> Vec<NodeName> {
     let all = votes.into_iter().flat_map(|(voter, among)| among.iter().chain([voter]));
     all.collect::<BTreeSet<_>>().into_iter().cloned().collect()
@@ -428,7 +422,6 @@ pub fn electorate<'a>(votes: impl IntoIterator<Item = (&'a NodeName, &'a [NodeNa
 
 /// The bytes that separate the candidate from what a stopped node holds, the record at `theirs`
 /// counted as one byte: its length is not known.
-#[must_use]
 pub fn missing_bytes(theirs: Lsn, ours: Lsn) -> u64 {
     theirs.bytes_beyond(ours) + 1
 }
@@ -462,7 +455,6 @@ pub enum Ground {
 impl Grounds {
     /// The grounds for a candidate that passed the rules, from the other votes, the binding final positions and the
     /// absent nodes.
-    #[must_use]
     pub fn of(
         ours: Position,
         votes: &[(NodeName, Vote)],

@@ -70,7 +70,6 @@ pub struct Connected {
 impl Connected {
     /// Whether the details are hidden. Without the rights of `pg_monitor` a role sees a receiver's name, but not its
     /// state or position (`pg_stat_get_wal_senders` in walsender.c).
-    #[must_use]
     pub fn is_hidden(&self) -> bool {
         self.state == SenderState::Hidden && self.flushed.is_none()
     }
@@ -110,7 +109,7 @@ pub struct Plan {
 }
 
 /// Positions that differ by less do not change an existing order: one WAL segment of the usual size.
-pub(crate) const TOLERANCE: u64 = 16 * 1024 * 1024;
+pub const TOLERANCE: u64 = 16 * 1024 * 1024;
 
 /// Positions that differ by no more count as equal for the priorities. The gap to [`TOLERANCE`] keeps the order of busy
 /// standbys from changing back and forth.
@@ -124,13 +123,7 @@ const REPLAY_TOLERANCE: u64 = 128 * 1024 * 1024;
 pub const GRACE: Duration = Duration::from_secs(20);
 
 /// The changes that make the scores right.
-#[must_use]
-pub fn plan(view: &View<'_>) -> Plan {
-    plan_with(view, &Priorities::default())
-}
-
-/// The same, with the administrator's priorities.
-pub(crate) fn plan_with(view: &View<'_>, priorities: &Priorities) -> Plan {
+pub fn plan(view: &View<'_>, priorities: &Priorities) -> Plan {
     let eligible = eligible(view);
     let promotable = view.scores.iter().filter(|(node, score)| *node != view.own && score.allows_promotion());
     let spared: Vec<_> = promotable.map(|(node, _)| node).filter(|node| is_spared(node, &eligible, view)).collect();
@@ -261,7 +254,6 @@ fn changes(view: &View<'_>, mut wanted: BTreeMap<NodeName, Score>) -> Vec<(NodeN
 pub type Scores = BTreeMap<NodeName, Score>;
 
 /// Whether the scores already preferred the node that the candidate has to yield to.
-#[must_use]
 pub fn are_corrected(scores: &Scores, candidate: &NodeName, verdict: &Verdict) -> bool {
     let Verdict::Yield { to: better, .. } = verdict else { return false };
     scores.get(candidate).is_some_and(|score| *score <= Score::CANDIDATE)
@@ -269,7 +261,6 @@ pub fn are_corrected(scores: &Scores, candidate: &NodeName, verdict: &Verdict) -
 }
 
 /// The scores to write; `corrected` is [`are_corrected`].
-#[must_use]
 pub fn correct(verdict: &Verdict, candidate: &NodeName, corrected: bool) -> Vec<(NodeName, Score)> {
     match verdict {
         Verdict::Promote(_) | Verdict::CatchUp { .. } => Vec::new(),
@@ -288,7 +279,6 @@ pub fn correct(verdict: &Verdict, candidate: &NodeName, corrected: bool) -> Vec<
 }
 
 /// Whether the candidate, `picked` times in a row and this time by `scores`, is judged again as one that cannot yield.
-#[must_use]
 pub fn pacemaker_insists(verdict: &Verdict, candidate: &NodeName, picked: u32, scores: &Scores) -> bool {
     let Verdict::Yield { theirs, ours, .. } = verdict else { return false };
     insists(picked, *theirs, ours) && are_corrected(scores, candidate, verdict)
@@ -333,7 +323,7 @@ mod tests {
                 &Case::new(&standbys, &[("srv1", "1001"), ("srv2", second), ("srv3", third)]);
             let view =
                 View { own: &node("srv1"), end: Lsn(1000 * MB), connected, scores, missing_for, maxlag: None, barred };
-            assert_eq!(plan_with(&view, &priorities).changes.len(), changes, "{behind} {leads}");
+            assert_eq!(plan(&view, &priorities).changes.len(), changes, "{behind} {leads}");
         }
     }
 
@@ -358,15 +348,18 @@ mod tests {
         }
 
         fn plan(&self) -> Plan {
-            plan(&View {
-                own: &node("srv1"),
-                end: Lsn(1000 * MB),
-                connected: &self.connected,
-                scores: &self.scores,
-                missing_for: &self.missing_for,
-                maxlag: self.maxlag,
-                barred: &self.barred,
-            })
+            plan(
+                &View {
+                    own: &node("srv1"),
+                    end: Lsn(1000 * MB),
+                    connected: &self.connected,
+                    scores: &self.scores,
+                    missing_for: &self.missing_for,
+                    maxlag: self.maxlag,
+                    barred: &self.barred,
+                },
+                &Priorities::default(),
+            )
         }
 
         fn changes(&self) -> Vec<String> {

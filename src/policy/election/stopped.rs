@@ -42,7 +42,6 @@ pub fn data(system: Option<SystemId>, durable: &Durable, holds_nothing: impl FnO
 }
 
 /// The position below which the final position must not be, whatever is on disk.
-#[must_use]
 pub fn lower_bound(
     (own, system): (&NodeName, Option<SystemId>),
     published: Option<Reported>,
@@ -59,7 +58,6 @@ pub fn lower_bound(
 }
 
 /// The last position that counts on disk, given what the search has `found` and what a monitor has `seen`.
-#[must_use]
 pub fn last_on_disk(found: &Vote, checkpoint: Position, seen: Option<Position>) -> Position {
     let known = seen.map_or(checkpoint, |seen| seen.max(checkpoint));
     match found {

@@ -8,25 +8,25 @@ use crate::types::{History, NodeName, Position, Record, Stretch};
 
 /// What the cluster knows.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Facts<'a> {
-    pub(crate) record: &'a Record,
+pub struct Facts<'a> {
+    pub record: &'a Record,
     /// An absent node may have WAL that the others lack.
-    pub(crate) are_all_present: bool,
-    pub(crate) standbys: &'a [NodeName],
+    pub are_all_present: bool,
+    pub standbys: &'a [NodeName],
     /// The timelines for which nodes were refused.
-    pub(crate) refused_for: &'a [(NodeName, Stretch)],
-    pub(crate) final_positions: &'a [Position],
+    pub refused_for: &'a [(NodeName, Stretch)],
+    pub final_positions: &'a [Position],
 }
 
 /// Whether a timeline forks off from that of the last primary, and can be told from another of its number.
-pub(crate) fn may_be_shared(own: &History, record: &History) -> bool {
+pub fn may_be_shared(own: &History, record: &History) -> bool {
     own.last().id.is_some()
         && own.last().timeline > record.last().timeline
         && own.stretches().iter().any(|stretch| stretch.is_same(&record.last()))
 }
 
 /// Decides for the history of this node's timeline.
-pub(crate) fn is_followed_by_all(own: &History, facts: Facts<'_>) -> bool {
+pub fn is_followed_by_all(own: &History, facts: Facts<'_>) -> bool {
     let Facts { record, are_all_present, standbys, refused_for, final_positions } = facts;
     let mut since_record = final_positions.iter().filter(|left| left.timeline >= record.history.last().timeline);
     may_be_shared(own, &record.history)

@@ -8,7 +8,7 @@ use super::rules::{Ground, Grounds, REPLAY_TOLERANCE, Verdict, missing_bytes};
 use crate::types::{Claim, NodeName, Nodes, Position, Reach, Stored, Vote, listed};
 
 /// Why the WAL of a node that has reported its position is hidden all the same.
-pub(crate) const UNREACHED: &str = "its port cannot be reached";
+pub const UNREACHED: &str = "its port cannot be reached";
 
 /// The commands by which an administrator gives up data that holds up a promotion.
 pub trait Commands {
@@ -22,10 +22,10 @@ pub trait Commands {
 
 /// A verdict in words.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Explanation {
-    pub(crate) text: String,
+pub struct Explanation {
+    pub text: String,
     /// Does what the text offers last, which mostly gives data up.
-    pub(crate) command: Option<String>,
+    pub command: Option<String>,
 }
 
 impl fmt::Display for Explanation {
@@ -37,14 +37,8 @@ impl fmt::Display for Explanation {
     }
 }
 
-/// The verdict on this candidate as a message.
-#[must_use]
-pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> String {
-    explain_verdict(verdict, candidate, commands).to_string()
-}
-
-/// The same, with the command kept apart.
-pub(crate) fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> Explanation {
+/// The verdict on this candidate as a message, with the command kept apart.
+pub fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> Explanation {
     let command = match Overruling::of(verdict, candidate) {
         Some(Overruling::GiveUp(node, until)) => Some(commands.give_up(&node, until)),
         Some(Overruling::Reinstate(node)) => Some(commands.reinstate(&node)),
@@ -56,7 +50,7 @@ pub(crate) fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands:
 }
 
 /// The same with pgbaton's own command. `program` is how pgbaton is called for this resource.
-pub(crate) fn advise(verdict: &Verdict, candidate: &NodeName, program: &str) -> Explanation {
+pub fn advise(verdict: &Verdict, candidate: &NodeName, program: &str) -> Explanation {
     let command = match verdict {
         // Without a name, the command prefers the cluster's timelines.
         Verdict::Barred { objection: Objection::MadeByHand { .. } } => {
@@ -69,11 +63,11 @@ pub(crate) fn advise(verdict: &Verdict, candidate: &NodeName, program: &str) -> 
 }
 
 /// A verdict for the agent's log and exit reasons. The agent does not know whether its resource is the only one.
-pub(crate) fn verdict_for_log(verdict: &Verdict, candidate: &NodeName, resource: &str) -> String {
+pub fn verdict_for_log(verdict: &Verdict, candidate: &NodeName, resource: &str) -> String {
     advise(verdict, candidate, &format!("pgbaton -r {resource}")).to_string()
 }
 
-pub(crate) fn objection_for_log(found: &Objection, node: &NodeName, resource: &str) -> String {
+pub fn objection_for_log(found: &Objection, node: &NodeName, resource: &str) -> String {
     verdict_for_log(&Verdict::Barred { objection: found.clone() }, node, resource)
 }
 
@@ -83,7 +77,7 @@ fn end_of_maintenance(verdict: &Verdict) -> Option<String> {
 }
 
 /// The verdict without any command.
-pub(crate) fn verdict_text(verdict: &Verdict, candidate: &NodeName) -> String {
+pub fn verdict_text(verdict: &Verdict, candidate: &NodeName) -> String {
     match verdict {
         Verdict::Promote(grounds) => grounds.to_string(),
         Verdict::Yield { to, theirs, ours } => {
@@ -186,12 +180,6 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
     }
 }
 
-/// The objection to a node as a message, with what an administrator can do.
-#[must_use]
-pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
-    verdict_in_words(&Verdict::Barred { objection: found.clone() }, node, commands)
-}
-
 fn objection_text(found: &Objection, node: &NodeName) -> String {
     match found {
         Objection::Disqualified(lacks) => format!(
@@ -239,7 +227,6 @@ fn uncovered_in_words(node: &NodeName, claim: &Claim, missing: &Nodes) -> String
 }
 
 /// The prefix for the error of a failed fetch from this node; empty unless its vote explains the failure.
-#[must_use]
 pub fn unsent_in_words(from: &NodeName, vote: &Vote) -> String {
     match vote.reach() {
         Some(reach) if !reach.serves => {

@@ -14,13 +14,13 @@ const REPAIR: &str = "check its network and firewall";
 
 /// What keeps clients from writing on a primary that runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Hindrance {
+pub enum Hindrance {
     Unreachable,
     NoConnections,
     ReadOnly,
 }
 
-pub(crate) fn hindrance(facts: &Facts) -> Option<Hindrance> {
+pub fn hindrance(facts: &Facts) -> Option<Hindrance> {
     let is_closed = facts.addresses_of_database().iter().any(|address| facts.closed.contains(address));
     if is_closed || unreached_primary(facts).is_some() {
         return Some(Hindrance::Unreachable);
@@ -49,7 +49,7 @@ pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The primary and its standbys, if they cannot connect to it and no mistake in the configuration explains that.
-pub(crate) fn unreached_primary(facts: &Facts) -> Option<(&NodeName, Vec<&NodeName>)> {
+pub fn unreached_primary(facts: &Facts) -> Option<(&NodeName, Vec<&NodeName>)> {
     let overview = &facts.overview;
     let (primary, standbys) = unreachable::primary(overview, &facts.reachability)?;
     let list = overview.server(primary).and_then(|server| server.listens_on.as_deref());
@@ -169,7 +169,7 @@ fn allow_writes(facts: &Facts, admission: &Admission) -> String {
 fn admission(facts: &Facts) -> Result<(&NodeName, &Admission), Skip> {
     facts.require_status()?;
     let primary = facts.overview.leader().ok_or(Skip::Inapplicable)?;
-    Ok((&primary.name, facts.admission.as_ref()?))
+    Ok((&primary.name, facts.admission.as_ref().map_err(|why| &why.text)?))
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@ use super::*;
 use crate::policy::address::{Kind, Limit, Part};
 use crate::policy::findings::gate::{Operation, permit};
 use crate::policy::findings::views::Findings;
-use crate::policy::overview::facts::Silence;
 use crate::policy::overview::sample::{Change, changed, node, server};
 use crate::policy::reachability::{Reachability, Unreached};
+use crate::policy::silence::Complaint;
 
 const CUT_OFF: Change = |it| [1, 2].into_iter().for_each(|index| server(it, index).streams = Some(false));
 
@@ -79,7 +79,7 @@ fn the_address_that_create_has_made_is_the_databases_although_no_setting_names_i
 #[test]
 fn a_late_answer_is_an_error_only_if_more_is_known_and_forbids_a_switchover_anyway() {
     let mut facts = facts(&[], &[]);
-    facts.streaming = vec![(node("srv2"), Err(Silence::NoAnswer("no answer within 1.0 s".to_owned())))];
+    facts.streaming = vec![(node("srv2"), Err(Complaint::unanswered(std::time::Duration::from_secs(1)).into()))];
     let grade =
         |facts: &Facts| Findings::of(facts).checks(&[]).iter().find(|it| it.check.id == "replication").unwrap().grade;
     assert_eq!((grade(&facts), facts.busy_nodes()), (Grade::Unchecked, vec![node("srv2")]));

@@ -3,16 +3,16 @@
 
 use super::facts::Facts;
 use crate::policy::archive::readings::{ArchiveCause, Backlog};
-use crate::policy::constraints::element;
 use crate::policy::overview::pacemaker::FailedAction;
+use crate::types::Element;
 use crate::types::{NodeName, PSQL_OPTIONS, Role, as_user, for_shell};
 
 /// Where no command is safe without a decision.
-pub(crate) const READ_OPERATIONS: &str = "man pgbaton-operations";
+pub const READ_OPERATIONS: &str = "man pgbaton-operations";
 
 /// Runs statements on the server of the node that it is typed on, as the system user, whose role `initdb` has made a
 /// superuser.
-pub(crate) fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
+pub fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
     let (parameters, port) = (&facts.parameters, facts.port().to_string());
     let program = parameters.bindir.join("psql").display().to_string();
     let mut words = vec![program.as_str()];
@@ -23,35 +23,35 @@ pub(crate) fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
 }
 
 /// A name in SQL.
-pub(crate) fn identifier(name: &str) -> String {
+pub fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// Shows the last lines that the agent has logged on the node that it is typed on.
-pub(crate) fn agents_log(facts: &Facts) -> String {
+pub fn agents_log(facts: &Facts) -> String {
     format!("journalctl -n 20 _UID=0 -t 'pgbaton({})'", facts.resource())
 }
 
 /// Has Pacemaker forget a failure, and try again.
-pub(crate) fn clean_up(FailedAction { resource, node, .. }: &FailedAction) -> String {
+pub fn clean_up(FailedAction { resource, node, .. }: &FailedAction) -> String {
     format!("crm_resource --cleanup -r {} --node {}", for_shell(resource), for_shell(node))
 }
 
 /// Removes a meta attribute of the resource. `crm_resource` looks for it on the clone, too.
-pub(crate) fn unset_meta(facts: &Facts, name: &str) -> String {
+pub fn unset_meta(facts: &Facts, name: &str) -> String {
     format!("crm_resource -r {} --meta --delete-parameter {name}", facts.resource())
 }
 
 /// Sets a meta attribute of the resource or its clone.
-pub(crate) fn set_meta(id: &str, name: &str, value: &str) -> String {
+pub fn set_meta(id: &str, name: &str, value: &str) -> String {
     format!("crm_resource -r {} --meta --set-parameter {name} --parameter-value {value}", for_shell(id))
 }
 
-pub(crate) fn set_parameter(facts: &Facts, name: &str, value: &str) -> String {
+pub fn set_parameter(facts: &Facts, name: &str, value: &str) -> String {
     format!("crm_resource -r {} --set-parameter {name} --parameter-value {value}", facts.resource())
 }
 
-pub(crate) fn set_property(name: &str, value: &str) -> String {
+pub fn set_property(name: &str, value: &str) -> String {
     format!("crm_attribute --name {name} --update {value}")
 }
 
@@ -67,26 +67,27 @@ pub(super) fn alter_system(facts: &Facts, name: &str, value: &str) -> String {
 }
 
 /// Changes one attribute of an element in the CIB, and leaves its others alone.
-pub(crate) fn modify(tag: &str, id: &str, name: &str, value: &str) -> String {
-    format!("cibadmin --modify --xml-text {}", for_shell(&element(tag, &[("id", id), (name, value)], "")))
+pub fn modify(tag: &str, id: &str, name: &str, value: &str) -> String {
+    format!("cibadmin --modify --xml-text {}", for_shell(&Element::new(tag, &[("id", id), (name, value)]).to_string()))
 }
 
 /// Adds an operation to a primitive.
-pub(crate) fn add_operation(primitive: &str, name: &str, interval: &str, options: &[(&str, &str)]) -> String {
+pub fn add_operation(primitive: &str, name: &str, interval: &str, options: &[(&str, &str)]) -> String {
     let id = format!("{primitive}-{name}-interval-{interval}");
-    let op = element("op", &[&[("id", id.as_str()), ("name", name), ("interval", interval)], options].concat(), "");
-    let xml = element("primitive", &[("id", primitive)], &element("operations", &[], &op));
+    let op = Element::new("op", &[&[("id", id.as_str()), ("name", name), ("interval", interval)], options].concat());
+    let xml =
+        Element::new("primitive", &[("id", primitive)]).with(Element::new("operations", &[]).with(op)).to_string();
     format!("cibadmin --modify --scope resources --xml-text {}", for_shell(&xml))
 }
 
 /// Has the server of the node that it is typed on listen on all addresses after its next start. The parameter `settings`
 /// cannot do it, since each node may have addresses of its own.
-pub(crate) fn listen_everywhere(facts: &Facts) -> String {
+pub fn listen_everywhere(facts: &Facts) -> String {
     psql(facts, &[r#"ALTER SYSTEM SET listen_addresses = "*""#, "SELECT pg_reload_conf()"])
 }
 
 /// The same, with that start. A switchover would be refused if the standbys cannot reach the primary.
-pub(crate) fn listen_everywhere_now(facts: &Facts, node: &NodeName, role: Option<Role>) -> String {
+pub fn listen_everywhere_now(facts: &Facts, node: &NodeName, role: Option<Role>) -> String {
     let how = if role == Some(Role::Primary) { " --in-place" } else { "" };
     format!("{} && {}", listen_everywhere(facts), facts.own(&format!("restart{how} {node}")))
 }

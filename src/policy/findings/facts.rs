@@ -11,170 +11,171 @@ use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{
     Answers, BackupTool, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd,
 };
-use crate::policy::doctor::facts::{Leftovers, get, silent};
+use crate::policy::doctor::facts::{Leftovers, get};
 use crate::policy::lag::ReplayLags;
 use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::drain::Drain;
-use crate::policy::overview::facts::{Overview, Published, Silence, Source};
+use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::FailedAction;
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::overview::votes::{FailedFencing, QuorumDevice, Votes};
 use crate::policy::pgbouncer::Pause;
 use crate::policy::reachability::Reachability;
-use crate::policy::reason_kind::ReasonKind;
+use crate::policy::silence::{Complaint, Silence};
 use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
 use crate::policy::upgrade::rollback::WayBack;
 use crate::policy::warnings::{Collations, Forewarnings};
-use crate::types::{Follow, HbaReport, NodeName, NodeOrder};
+use crate::types::ReasonKind;
+use crate::types::{Follow, HbaReport, NodeName, Order};
 
 /// Everything that was gathered, the cheapest first.
 #[derive(Debug)]
-pub(crate) struct Facts {
+pub struct Facts {
     /// The resource and Pacemaker's status. It has the servers' answers if they were asked.
-    pub(crate) overview: Overview,
-    pub(crate) parameters: Parameters,
+    pub overview: Overview,
+    pub parameters: Parameters,
     /// How a command of pgbaton's begins for this resource.
-    pub(crate) program: String,
+    pub program: String,
 
     // From the CIB.
-    pub(crate) configuration: Configuration,
+    pub configuration: Configuration,
     /// The virtual addresses that go with the primary.
-    pub(crate) addresses: Vec<IpAddr>,
+    pub addresses: Vec<IpAddr>,
     /// The resources that make up those.
-    pub(crate) address_parts: Vec<Part>,
+    pub address_parts: Vec<Part>,
     /// The same with those that no colocation ties to the primary.
-    pub(crate) all_address_parts: Vec<Part>,
-    pub(crate) zones: Option<Zones>,
-    pub(crate) scheduled: Vec<Scheduled>,
-    pub(crate) drain: Option<Drain>,
-    pub(crate) held_clients: HeldClients,
-    pub(crate) unfinished_change: UnfinishedChange,
-    pub(crate) way_back: Option<WayBack>,
+    pub all_address_parts: Vec<Part>,
+    pub zones: Option<Zones>,
+    pub scheduled: Vec<Scheduled>,
+    pub drain: Option<Drain>,
+    pub held_clients: HeldClients,
+    pub unfinished_change: UnfinishedChange,
+    pub way_back: Option<WayBack>,
     /// By the upgrade's own `target-role`.
-    pub(crate) is_held_for_upgrade: bool,
+    pub is_held_for_upgrade: bool,
     /// The kind of each failed action's exit reason.
-    pub(crate) reason_kinds: Vec<(FailedAction, ReasonKind)>,
+    pub reason_kinds: Vec<(FailedAction, ReasonKind)>,
 
     // For `status`: from the agents, the other site and this machine.
-    pub(crate) published: Published,
-    pub(crate) reasons: Reasons,
-    pub(crate) replay_lags: ReplayLags,
-    pub(crate) hba: BTreeMap<NodeName, HbaReport>,
-    pub(crate) forewarnings: Forewarnings,
-    pub(crate) next_starts: BTreeMap<NodeName, NextStart>,
+    pub published: Published,
+    pub reasons: Reasons,
+    pub replay_lags: ReplayLags,
+    pub hba: BTreeMap<NodeName, HbaReport>,
+    pub forewarnings: Forewarnings,
+    pub next_starts: BTreeMap<NodeName, NextStart>,
     /// `None` with one site.
-    pub(crate) sites: Option<Sites>,
+    pub sites: Option<Sites>,
     /// Whether a server on this machine can listen on a virtual address that is elsewhere: `ip_nonlocal_bind`.
-    pub(crate) binds_nonlocal: bool,
+    pub binds_nonlocal: bool,
     /// The virtual addresses at which the primary's port is closed.
-    pub(crate) closed: Vec<IpAddr>,
+    pub closed: Vec<IpAddr>,
     /// The nodes whose server has not answered in time, and whose port does not answer this node at all.
-    pub(crate) silent_ports: Vec<NodeName>,
+    pub silent_ports: Vec<NodeName>,
     /// The standbys on which `pg_wal_replay_resume()` is known to be harmless.
-    pub(crate) paused_by_hand: Vec<NodeName>,
-    pub(crate) reachability: Reachability,
-    pub(crate) admission: Known<Admission>,
-    pub(crate) quorum_device: Option<QuorumDevice>,
+    pub paused_by_hand: Vec<NodeName>,
+    pub reachability: Reachability,
+    pub admission: Result<Admission, Complaint>,
+    pub quorum_device: Option<QuorumDevice>,
     /// Corosync is asked only if there is such a device, or no quorum.
-    pub(crate) votes: Option<Votes>,
+    pub votes: Option<Votes>,
     /// Of the nodes that wait for their fencing.
-    pub(crate) failed_fencings: BTreeMap<NodeName, FailedFencing>,
+    pub failed_fencings: BTreeMap<NodeName, FailedFencing>,
     /// The command that writes the agent's entry on this machine, if Pacemaker lacks it.
-    pub(crate) cure_for_entry: Option<String>,
+    pub cure_for_entry: Option<String>,
 
     // Before the primary is moved: two more connections to each server.
     /// How long each standby with a backlog would take for it.
-    pub(crate) replay_times: BTreeMap<NodeName, Duration>,
+    pub replay_times: BTreeMap<NodeName, Duration>,
     /// The servers' settings and statistics.
-    pub(crate) servers: Answers,
+    pub servers: Answers,
     /// The result of connecting as this node's standby would.
-    pub(crate) streaming: Answers,
+    pub streaming: Answers,
     /// `None` without a primary.
-    pub(crate) planned_move: Option<PlannedMove>,
+    pub planned_move: Option<PlannedMove>,
 
     // For `doctor`.
     /// The timeout that the meta-data advises for each action.
-    pub(crate) advised: Vec<(&'static str, Duration)>,
+    pub advised: Vec<(&'static str, Duration)>,
     /// The result of connecting as `pg_rewind` would.
-    pub(crate) rewinding: Answers,
-    pub(crate) local: Known<Local>,
-    pub(crate) former_manager: Known<Leftovers>,
+    pub rewinding: Answers,
+    pub local: Known<Local>,
+    pub former_manager: Known<Leftovers>,
     /// The exit status of this node's `restore_command`, for a file that does not exist.
-    pub(crate) restore_status: Known<Option<u8>>,
-    pub(crate) backup_tool: Known<BackupTool>,
+    pub restore_status: Known<Option<u8>>,
+    pub backup_tool: Known<BackupTool>,
     /// Pacemaker's feature set on each node that publishes it, as versions from 2.1.5 on do.
-    pub(crate) feature_sets: Vec<(String, Vec<u32>)>,
-    pub(crate) corosync: Known<Corosync>,
-    pub(crate) systemd: Known<Systemd>,
+    pub feature_sets: Vec<(String, Vec<u32>)>,
+    pub corosync: Known<Corosync>,
+    pub systemd: Known<Systemd>,
     /// Whether logind removes the system user's shared memory when its last session ends.
-    pub(crate) removes_ipc: Known<bool>,
+    pub removes_ipc: Known<bool>,
     /// The variables in this node's configuration of SBD.
-    pub(crate) sbd: Known<Pairs>,
+    pub sbd: Known<Pairs>,
     /// Whether the watchdog that it names is the kernel's own.
-    pub(crate) has_softdog: bool,
+    pub has_softdog: bool,
     /// `None` without the parameter `pgbouncer`.
-    pub(crate) poolers: Option<Poolers>,
+    pub poolers: Option<Poolers>,
 }
 
 /// What a planned move of the primary would destroy, as the servers have told just now.
 #[derive(Clone, Debug)]
-pub(crate) struct PlannedMove {
-    pub(crate) primary: NodeName,
-    pub(crate) unlogged: Known<Vec<Unlogged>>,
+pub struct PlannedMove {
+    pub primary: NodeName,
+    pub unlogged: Known<Vec<Unlogged>>,
     /// The primary's valid logical slots.
-    pub(crate) logical_slots: Known<Vec<String>>,
+    pub logical_slots: Known<Vec<String>>,
     /// Of the primary, and of each node or site that might succeed it.
-    pub(crate) collations: Known<BTreeMap<NodeName, Collations>>,
+    pub collations: Known<BTreeMap<NodeName, Collations>>,
 }
 
 /// A database with an unlogged sequence, or an unlogged table that may have rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Unlogged {
-    pub(crate) database: String,
+pub struct Unlogged {
+    pub database: String,
     /// Their names, if this node could look them up.
-    pub(crate) relations: Vec<String>,
+    pub relations: Vec<String>,
 }
 
 /// What a new client meets on the primary.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Admission {
+pub struct Admission {
     /// The connections that clients have, and how many they may have without the reserved ones.
-    pub(crate) used: u32,
-    pub(crate) allowed: u32,
+    pub used: u32,
+    pub allowed: u32,
     /// Whether `default_transaction_read_only` is on for all databases and roles.
-    pub(crate) is_read_only: bool,
+    pub is_read_only: bool,
     /// The databases that have a value of their own for it; `None` for one of all databases.
-    pub(crate) read_only_in: Vec<Option<String>>,
+    pub read_only_in: Vec<Option<String>>,
 }
 
 impl Admission {
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.used >= self.allowed
     }
 }
 
 /// What a command that holds the clients of PgBouncer has put on record, each with the command that removes it.
 #[derive(Debug, Default)]
-pub(crate) struct HeldClients {
-    pub(crate) pause: Option<(Pause, String)>,
-    pub(crate) checkpoint: Option<String>,
+pub struct HeldClients {
+    pub pause: Option<(Pause, String)>,
+    pub checkpoint: Option<String>,
 }
 
 /// What a command that makes nodes act has put into the CIB, and removes at its end.
 #[derive(Debug, Default)]
-pub(crate) struct UnfinishedChange {
-    pub(crate) order: Option<NodeOrder>,
+pub struct UnfinishedChange {
+    pub order: Option<Order>,
     /// The marks on the monitors, or the fail count, by which Pacemaker is made to forget a probe.
-    pub(crate) has_marks: bool,
+    pub has_marks: bool,
 }
 
 impl Facts {
     /// Nothing but an overview.
-    pub(crate) fn of(overview: Overview, program: String) -> Self {
+    pub fn of(overview: Overview, program: String) -> Self {
         let unknown = || "only doctor examines that".to_owned();
         Facts {
             parameters: overview.definition.parameters(),
@@ -205,7 +206,7 @@ impl Facts {
             silent_ports: Vec::new(),
             paused_by_hand: Vec::new(),
             reachability: Reachability::default(),
-            admission: Err("the primary was not asked".to_owned()),
+            admission: Err("the primary was not asked".into()),
             quorum_device: None,
             votes: None,
             failed_fencings: BTreeMap::new(),
@@ -230,18 +231,18 @@ impl Facts {
     }
 
     /// One of pgbaton's commands, for this resource.
-    pub(crate) fn own(&self, command: &str) -> String {
+    pub fn own(&self, command: &str) -> String {
         format!("{} {command}", self.program)
     }
 
     /// Whether a `primary_conninfo` names this host.
-    pub(crate) fn is_upstream(&self, host: &str) -> bool {
+    pub fn is_upstream(&self, host: &str) -> bool {
         let own = self.local.as_ref().ok().and_then(|local| local.host.as_deref());
         own == Some(host) || self.next_starts.values().any(|next| next.upstream.as_deref() == Some(host))
     }
 
     /// The servers' port. The agent goes by the running server, so the parameter `pgport` may have been left unset.
-    pub(crate) fn port(&self) -> u16 {
+    pub fn port(&self) -> u16 {
         let reported = self.next_starts.values().find_map(|next| next.port);
         reported.or(self.parameters.pgport().ok()).unwrap_or(5432)
     }
@@ -267,7 +268,7 @@ impl Facts {
     }
 
     /// The virtual addresses that are known to be PostgreSQL's. Another may serve only PgBouncer or an application.
-    pub(crate) fn addresses_of_database(&self) -> Vec<IpAddr> {
+    pub fn addresses_of_database(&self) -> Vec<IpAddr> {
         if self.addresses.len() == 1 && self.follows_a_virtual_name() {
             return self.addresses.clone();
         }
@@ -286,13 +287,13 @@ impl Facts {
     }
 
     /// Whether the cluster knows of PgBouncer, or of another service beside the primary.
-    pub(crate) fn has_other_use_for_addresses(&self) -> bool {
+    pub fn has_other_use_for_addresses(&self) -> bool {
         let is_address = |id: &String| self.all_address_parts.iter().any(|part| part.id == *id);
         self.parameters.has_pgbouncer() || !self.overview.definition.dependents.iter().all(is_address)
     }
 
     /// Whether this silence may only mean that a node is busy. If the server hangs, its monitor will fail.
-    pub(crate) fn may_be_busy(&self, node: &NodeName, silence: &Silence) -> bool {
+    pub fn may_be_busy(&self, node: &NodeName, silence: &Silence) -> bool {
         let status = &self.overview.status;
         let is_monitored =
             status.member(node.as_str()).is_some_and(|it| it.holds_its_port()) && !status.is_unwatched(node.as_str());
@@ -300,7 +301,7 @@ impl Facts {
     }
 
     /// The nodes that have left any question unanswered in that way.
-    pub(crate) fn busy_nodes(&self) -> Vec<NodeName> {
+    pub fn busy_nodes(&self) -> Vec<NodeName> {
         let first = self.overview.servers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
         let later = self.servers.iter().chain(&self.streaming).chain(&self.rewinding);
         let all = first.chain(later.filter_map(|(node, answer)| Some((node, answer.as_ref().err()?))));
@@ -308,38 +309,38 @@ impl Facts {
     }
 
     /// Both sites, if there are two.
-    pub(crate) fn site_view(&self) -> Option<&View> {
+    pub fn site_view(&self) -> Option<&View> {
         self.sites.as_ref().map(|sites| &sites.view)
     }
 
     /// The same, if this is the standby site.
-    pub(crate) fn standby_site(&self) -> Option<&View> {
+    pub fn standby_site(&self) -> Option<&View> {
         self.site_view().filter(|view| is_standby(view, &self.overview))
     }
 
-    pub(crate) fn resource(&self) -> &str {
+    pub fn resource(&self) -> &str {
         &self.overview.definition.resource
     }
 
-    pub(crate) fn property(&self, name: &str) -> &str {
+    pub fn property(&self, name: &str) -> &str {
         get(&self.configuration.properties, name)
     }
 
-    pub(crate) fn meta(&self, name: &str) -> &str {
+    pub fn meta(&self, name: &str) -> &str {
         get(&self.overview.definition.meta, name)
     }
 
-    pub(crate) fn is_here(&self, node: &NodeName) -> bool {
+    pub fn is_here(&self, node: &NodeName) -> bool {
         self.overview.here.as_ref() == Some(node)
     }
 
     /// Whether a drain of this node is on record, finished or not.
-    pub(crate) fn is_drained(&self, node: &NodeName) -> bool {
+    pub fn is_drained(&self, node: &NodeName) -> bool {
         self.drain.as_ref().is_some_and(|drain| drain.node == *node)
     }
 
     /// Ends a rule that needs Pacemaker's status, if there is none.
-    pub(crate) fn require_status(&self) -> Checked {
+    pub fn require_status(&self) -> Checked {
         let why = match self.overview.source {
             Source::Disk => "the cluster does not run here",
             _ if !self.overview.has_status() => "the CIB has no status",
@@ -349,7 +350,7 @@ impl Facts {
     }
 
     /// Ends a rule that needs the agents' private attributes, if they were not read.
-    pub(crate) fn require_reports(&self) -> Checked {
+    pub fn require_reports(&self) -> Checked {
         if self.overview.source == Source::File {
             return Err(Skip::Unknown("the CIB is from a file".to_owned()));
         }
@@ -358,29 +359,29 @@ impl Facts {
     }
 
     /// Enters the servers that have not answered as unchecked.
-    pub(crate) fn note_silent_servers(&self, sheet: &mut Sheet) {
+    pub fn note_silent_servers(&self, sheet: &mut Sheet) {
         for (node, answer) in &self.servers {
             if let Err(silence) = answer {
-                sheet.unchecked(silent(node, silence));
+                sheet.unchecked(silence.about(node).text);
             }
         }
     }
 
     /// A column's value on each server. Those that have not told it are entered as unchecked.
-    pub(crate) fn values(&self, column: &str, sheet: &mut Sheet) -> Vec<(&NodeName, &str)> {
+    pub fn values(&self, column: &str, sheet: &mut Sheet) -> Vec<(&NodeName, &str)> {
         let mut values = Vec::new();
         for (node, answer) in &self.servers {
             match answer.as_ref().map(|pairs| pairs.get(column)) {
                 Ok(Some(value)) => values.push((node, value.as_str())),
                 Ok(None) => sheet.unchecked(format!("{node} does not tell that to this node; run doctor there")),
-                Err(silence) => sheet.unchecked(silent(node, silence)),
+                Err(silence) => sheet.unchecked(silence.about(node).text),
             }
         }
         values
     }
 
     /// The same, with each value once and the list of the nodes that have it.
-    pub(crate) fn grouped(&self, column: &str, sheet: &mut Sheet) -> Vec<(&str, String)> {
+    pub fn grouped(&self, column: &str, sheet: &mut Sheet) -> Vec<(&str, String)> {
         let mut groups: Vec<(&str, String)> = Vec::new();
         for (node, value) in self.values(column, sheet) {
             match groups.iter_mut().find(|(other, _)| *other == value) {
@@ -392,30 +393,30 @@ impl Facts {
     }
 
     /// The list of the nodes that have this value, if any has.
-    pub(crate) fn nodes_with(&self, column: &str, value: &str, sheet: &mut Sheet) -> Option<String> {
+    pub fn nodes_with(&self, column: &str, value: &str, sheet: &mut Sheet) -> Option<String> {
         self.grouped(column, sheet).into_iter().find(|(found, _)| *found == value).map(|(_, nodes)| nodes)
     }
 
     /// The primary's node and its answer, which has this column.
-    pub(crate) fn primary(&self, column: &str) -> Result<(&NodeName, &Pairs), Skip> {
+    pub fn primary(&self, column: &str) -> Result<(&NodeName, &Pairs), Skip> {
         let name = self.overview.primary().map(|member| &member.name);
         Err(Skip::Unknown(match self.servers.iter().find(|(node, _)| Some(node) == name) {
             Some((node, Ok(pairs))) if pairs.contains_key(column) => return Ok((node, pairs)),
             Some((node, Ok(_))) => format!("{node} does not tell that to this node; run doctor there"),
-            Some((node, Err(silence))) => silent(node, silence),
+            Some((node, Err(silence))) => silence.about(node).text,
             None => "no single primary is known".to_owned(),
         }))
     }
 
     /// Whether another rule, on which a cure's safety depends, is complete and finds no error.
-    pub(crate) fn passes(&self, rule: fn(&Facts, &mut Sheet) -> Checked) -> bool {
+    pub fn passes(&self, rule: fn(&Facts, &mut Sheet) -> Checked) -> bool {
         let mut sheet = Sheet::default();
         !matches!(rule(self, &mut sheet), Err(Skip::Unknown(_)))
             && sheet.0.iter().all(|finding| matches!(finding.grade, Grade::Note | Grade::Warning))
     }
 
     /// The command that changes a setting on all nodes.
-    pub(crate) fn set(&self, name: &str, value: &str) -> String {
+    pub fn set(&self, name: &str, value: &str) -> String {
         format!("{} settings set {name}={value}", self.program)
     }
 }

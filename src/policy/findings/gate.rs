@@ -16,7 +16,7 @@ use crate::types::{NodeName, Role};
 
 /// What a command is about to do.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Operation<'a> {
+pub enum Operation<'a> {
     /// The first half of a switchover.
     HandOver,
     /// The second half, or that of a swap of the sites, on this standby.
@@ -50,7 +50,7 @@ pub(crate) enum Operation<'a> {
 
 /// A finding that forbids an operation.
 #[derive(Clone, Debug)]
-pub(crate) struct Forbidden(pub(crate) Box<Found>);
+pub struct Forbidden(pub Box<Found>);
 
 /// Each step with its node. A step without one is forbidden only by findings about the whole cluster.
 type Steps<'a> = Vec<(Step, Option<&'a NodeName>)>;
@@ -106,7 +106,7 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
 }
 
 /// Refuses the operation for the first finding that forbids it.
-pub(crate) fn permit(findings: &Findings, overview: &Overview, operation: Operation<'_>) -> Result<(), Forbidden> {
+pub fn permit(findings: &Findings, overview: &Overview, operation: Operation<'_>) -> Result<(), Forbidden> {
     let steps = steps(operation, overview);
     for found in findings.all().filter(|found| !found.is_ignored) {
         let is_about = |node: &Option<&NodeName>| match &found.finding.scope {
@@ -122,7 +122,7 @@ pub(crate) fn permit(findings: &Findings, overview: &Overview, operation: Operat
 }
 
 /// What a switchover would destroy, if it would destroy something whichever standby took over.
-pub(crate) fn loss_by_any_move(findings: &Findings, overview: &Overview) -> Option<Forbidden> {
+pub fn loss_by_any_move(findings: &Findings, overview: &Overview) -> Option<Forbidden> {
     let mut first = None;
     for standby in
         overview.status.members.iter().filter(|it| it.role == Some(Role::Standby) && it.unpromotable_by.is_none())
@@ -133,7 +133,7 @@ pub(crate) fn loss_by_any_move(findings: &Findings, overview: &Overview) -> Opti
 }
 
 /// The warnings and errors about a node, for whoever is about to make it the primary.
-pub(crate) fn cautions(findings: &Findings, node: &NodeName) -> Vec<String> {
+pub fn cautions(findings: &Findings, node: &NodeName) -> Vec<String> {
     let is_meant = |it: &&Found| it.finding.grade >= Grade::Warning && it.finding.nodes().contains(node);
     findings.shown().filter(is_meant).map(|found| found.finding.cause.clone()).collect()
 }

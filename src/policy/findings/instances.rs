@@ -8,12 +8,12 @@ use crate::policy::election::scores::GRACE;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::lag::SHORT_REPLAY;
 use crate::policy::overview::definition::RESTORED_ON;
-use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
-use crate::policy::overview::silence_kind::SilenceKind;
-use crate::policy::reason_kind::ReasonKind;
+use crate::policy::silence::Silence;
+use crate::policy::silence::SilenceKind;
 use crate::policy::site::report::follows;
 use crate::policy::upgrade::progress::UPGRADE;
+use crate::types::ReasonKind;
 use crate::types::{Promotion, Role, Score, for_shell, size, span};
 
 /// The CIB has no trace of that upgrade, so only the nodes' refusals tell of it. No cleanup helps.

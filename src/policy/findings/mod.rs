@@ -12,25 +12,25 @@
 //!
 //! The rules about the setup are in [`crate::policy::doctor`].
 
-pub(crate) mod access;
+pub mod access;
 mod archive;
 mod changes;
 mod cluster;
-pub(crate) mod cures;
-pub(crate) mod facts;
-pub(crate) mod gate;
+pub mod cures;
+pub mod facts;
+pub mod gate;
 mod instances;
 mod leftovers;
 mod maintenance;
-pub(crate) mod planned_move;
+pub mod planned_move;
 mod quorum;
-pub(crate) mod row;
-pub(crate) mod sheet;
+pub mod row;
+pub mod sheet;
 mod sites;
-pub(crate) mod successors;
-pub(crate) mod table;
+pub mod successors;
+pub mod table;
 #[cfg(test)]
 mod tests;
 mod upgrade;
-pub(crate) mod views;
+pub mod views;
 mod warnings;

@@ -17,7 +17,7 @@ use crate::types::{NodeName, UnloggedData};
 pub(super) const READ_PATCHING: &str = "man pgbaton-patching";
 
 /// A message names so many databases.
-pub(crate) const NAMED_DATABASES: usize = 3;
+pub const NAMED_DATABASES: usize = 3;
 
 fn gathered(facts: &Facts) -> Result<&PlannedMove, Skip> {
     facts.planned_move.as_ref().ok_or_else(|| Skip::Unknown("no primary was asked".to_owned()))
@@ -150,7 +150,7 @@ pub(super) fn unknown(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+pub mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
@@ -160,12 +160,12 @@ pub(crate) mod tests {
     use crate::policy::overview::switchover::choose_target;
 
     /// srv1 has nothing that a move would destroy.
-    pub(crate) fn harmless() -> PlannedMove {
+    pub fn harmless() -> PlannedMove {
         let collations = Ok(BTreeMap::new());
         PlannedMove { primary: node("srv1"), unlogged: Ok(Vec::new()), logical_slots: Ok(Vec::new()), collations }
     }
 
-    pub(crate) fn with_unlogged() -> PlannedMove {
+    pub fn with_unlogged() -> PlannedMove {
         let relations = vec!["public.cache".to_owned()];
         PlannedMove { unlogged: Ok(vec![Unlogged { database: "shop".to_owned(), relations }]), ..harmless() }
     }

@@ -3,32 +3,31 @@
 use super::facts::Facts;
 use super::sheet::{Checked, Sheet};
 
-pub(crate) type Rule = fn(&Facts, &mut Sheet) -> Checked;
+pub type Rule = fn(&Facts, &mut Sheet) -> Checked;
 
 /// One kind of finding.
 #[derive(Debug)]
-pub(crate) struct Row {
+pub struct Row {
     /// Scripts and alert rules depend on it, so it never changes. Rows may share one.
-    pub(crate) id: &'static str,
-    pub(crate) rule: Rule,
+    pub id: &'static str,
+    pub rule: Rule,
     /// Whether `status` shows its warnings and errors.
-    pub(crate) is_issue: bool,
+    pub is_issue: bool,
     /// The check under which `doctor` shows its findings.
-    pub(crate) check: Option<Check>,
+    pub check: Option<Check>,
     /// What its findings forbid on the nodes that they are about.
-    pub(crate) forbids: &'static [Step],
+    pub forbids: &'static [Step],
     /// Whether `--ignore` lets a command take those steps all the same. That costs an outage, or the loss that the
     /// finding names, but never a commit in a logged table.
-    pub(crate) may_be_ignored: bool,
+    pub may_be_ignored: bool,
     /// Whether its findings keep a standby from following until somebody acts, so that no command waits for that.
-    pub(crate) lasts: bool,
-    pub(crate) precedence: Precedence,
-    pub(crate) applies: Applies,
+    pub lasts: bool,
+    pub precedence: Precedence,
+    pub applies: Applies,
 }
 
 /// One question of `doctor`'s.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Check {
     /// Its name. Scripts depend on it, so it never changes.
     pub id: &'static str,
@@ -40,7 +39,7 @@ pub struct Check {
 
 /// What an operation does to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     /// Its standby takes over from a running primary, which may be the other site's.
     TakeOver,
     /// It becomes the primary in a planned step, in place of one that has run until then.
@@ -76,7 +75,7 @@ pub(crate) enum Step {
 
 /// How a row's findings stand to those of the rows below it, which are often their effects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Precedence {
+pub enum Precedence {
     Plain,
     /// Of all such rows, only the first finding about each node is shown.
     FirstOfNode,
@@ -89,7 +88,7 @@ pub(crate) enum Precedence {
 
 /// The clusters that have a row at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Applies {
+pub enum Applies {
     Always,
     WithTwoSites,
     WithPgBouncer,

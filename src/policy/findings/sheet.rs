@@ -23,7 +23,6 @@ pub enum Grade {
 
 impl Grade {
     /// Its name in JSON.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Grade::Ignored => "ignored",
@@ -39,37 +38,37 @@ impl Grade {
 
 /// One statement of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Finding {
-    pub(crate) grade: Grade,
+pub struct Finding {
+    pub grade: Grade,
     /// The grade in `doctor`. Scripts rely on the exit status of both commands, and some grades were released unequal.
-    pub(crate) doctors_grade: Grade,
+    pub doctors_grade: Grade,
     /// The cause with its values, and its consequence. Where no command can cure it, this also says what to do.
-    pub(crate) cause: String,
+    pub cause: String,
     /// A line for root's shell that ends it, and gives up no data. Its names may come from anybody, so they are quoted.
-    pub(crate) cure: Option<String>,
+    pub cure: Option<String>,
     /// A line that only shows more, for a finding without a cure.
-    pub(crate) see: Option<String>,
+    pub see: Option<String>,
     /// For when that line leads nowhere, as when a machine is gone for good.
-    pub(crate) last_resort: Option<LastResort>,
+    pub last_resort: Option<LastResort>,
     /// The node to type that line on, if it matters.
-    pub(crate) on: Option<NodeName>,
+    pub on: Option<NodeName>,
     /// Where it forbids the steps that its row names.
-    pub(crate) scope: Scope,
+    pub scope: Scope,
 }
 
 /// A command that can lose data unless its condition holds, which only an administrator can know.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct LastResort {
+pub struct LastResort {
     /// The words after "only if".
-    pub(crate) condition: String,
-    pub(crate) command: String,
+    pub condition: String,
+    pub command: String,
     /// The node to type it on. Otherwise that is the one that has printed it, since the finding's own may be gone.
-    pub(crate) on: Option<NodeName>,
+    pub on: Option<NodeName>,
 }
 
 /// The nodes that a finding is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub enum Scope {
     /// It forbids nothing.
     Nowhere,
     Nodes(Vec<NodeName>),
@@ -78,7 +77,7 @@ pub(crate) enum Scope {
 
 impl Finding {
     /// Adds a node that it is about.
-    pub(crate) fn about(&mut self, node: &NodeName) -> &mut Self {
+    pub fn about(&mut self, node: &NodeName) -> &mut Self {
         match &mut self.scope {
             Scope::Nowhere => self.scope = Scope::Nodes(vec![node.clone()]),
             Scope::Nodes(nodes) => nodes.push(node.clone()),
@@ -87,50 +86,50 @@ impl Finding {
         self
     }
 
-    pub(crate) fn about_all_nodes(&mut self) -> &mut Self {
+    pub fn about_all_nodes(&mut self) -> &mut Self {
         self.scope = Scope::Cluster;
         self
     }
 
-    pub(crate) fn in_doctor(&mut self, grade: Grade) -> &mut Self {
+    pub fn in_doctor(&mut self, grade: Grade) -> &mut Self {
         self.doctors_grade = grade;
         self
     }
 
-    pub(crate) fn on(&mut self, node: &NodeName) -> &mut Self {
+    pub fn on(&mut self, node: &NodeName) -> &mut Self {
         self.on = Some(node.clone());
         self
     }
 
-    pub(crate) fn cure(&mut self, command: impl Into<String>) {
+    pub fn cure(&mut self, command: impl Into<String>) {
         self.cure = Some(command.into());
     }
 
-    pub(crate) fn see(&mut self, command: impl Into<String>) {
+    pub fn see(&mut self, command: impl Into<String>) {
         self.see = Some(command.into());
     }
 
-    pub(crate) fn last_resort(&mut self, condition: impl Into<String>, command: impl Into<String>) {
+    pub fn last_resort(&mut self, condition: impl Into<String>, command: impl Into<String>) {
         self.last_resort = Some(LastResort { condition: condition.into(), command: command.into(), on: None });
     }
 
     /// The same for a command that reaches only the server of its own node.
-    pub(crate) fn last_resort_on(&mut self, node: &NodeName, condition: impl Into<String>, command: String) {
+    pub fn last_resort_on(&mut self, node: &NodeName, condition: impl Into<String>, command: String) {
         self.last_resort = Some(LastResort { condition: condition.into(), command, on: Some(node.clone()) });
     }
 
     /// The line to type next.
-    pub(crate) fn command(&self) -> Option<&str> {
+    pub fn command(&self) -> Option<&str> {
         self.cure.as_deref().or(self.see.as_deref())
     }
 
     /// The cure, unless it has to be typed on another node than this.
-    pub(crate) fn cure_on(&self, here: Option<&NodeName>) -> Option<&str> {
+    pub fn cure_on(&self, here: Option<&NodeName>) -> Option<&str> {
         if self.on.is_some() && self.on.as_ref() != here { None } else { self.cure.as_deref() }
     }
 
     /// The nodes that it names; none if it is about the whole cluster.
-    pub(crate) fn nodes(&self) -> &[NodeName] {
+    pub fn nodes(&self) -> &[NodeName] {
         match &self.scope {
             Scope::Nodes(nodes) => nodes,
             Scope::Nowhere | Scope::Cluster => &[],
@@ -140,7 +139,7 @@ impl Finding {
 
 /// Why a rule ends early.
 #[derive(Debug)]
-pub(crate) enum Skip {
+pub enum Skip {
     Inapplicable,
     Unknown(String),
 }
@@ -152,20 +151,20 @@ impl From<&String> for Skip {
 }
 
 /// The end of a rule.
-pub(crate) type Checked = Result<(), Skip>;
+pub type Checked = Result<(), Skip>;
 
 /// Ends a rule that does not apply.
-pub(crate) fn only_if(applies: bool) -> Checked {
+pub fn only_if(applies: bool) -> Checked {
     if applies { Ok(()) } else { Err(Skip::Inapplicable) }
 }
 
 /// The findings of one rule.
 #[derive(Debug, Default)]
-pub(crate) struct Sheet(pub(crate) Vec<Finding>);
+pub struct Sheet(pub Vec<Finding>);
 
 impl Sheet {
     /// Adds a finding, unless it is there already.
-    pub(crate) fn add(&mut self, grade: Grade, cause: String) -> &mut Finding {
+    pub fn add(&mut self, grade: Grade, cause: String) -> &mut Finding {
         let index = self.0.iter().position(|it| it.cause == cause).unwrap_or(self.0.len());
         if index == self.0.len() {
             let (cure, see, last_resort, scope) = (None, None, None, Scope::Nowhere);
@@ -174,24 +173,24 @@ impl Sheet {
         &mut self.0[index]
     }
 
-    pub(crate) fn error(&mut self, cause: impl Into<String>) -> &mut Finding {
+    pub fn error(&mut self, cause: impl Into<String>) -> &mut Finding {
         self.add(Grade::Error, cause.into())
     }
 
-    pub(crate) fn warn(&mut self, cause: impl Into<String>) -> &mut Finding {
+    pub fn warn(&mut self, cause: impl Into<String>) -> &mut Finding {
         self.add(Grade::Warning, cause.into())
     }
 
-    pub(crate) fn note(&mut self, cause: impl Into<String>) -> &mut Finding {
+    pub fn note(&mut self, cause: impl Into<String>) -> &mut Finding {
         self.add(Grade::Note, cause.into())
     }
 
     /// Something that needs nobody's attention, and is only told if it forbids an operation.
-    pub(crate) fn normal(&mut self, cause: impl Into<String>) -> &mut Finding {
+    pub fn normal(&mut self, cause: impl Into<String>) -> &mut Finding {
         self.add(Grade::Ok, cause.into())
     }
 
-    pub(crate) fn unchecked(&mut self, why: impl Into<String>) {
+    pub fn unchecked(&mut self, why: impl Into<String>) {
         self.add(Grade::Unchecked, why.into());
     }
 }

@@ -7,7 +7,7 @@ use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::overview::commits::{self, Commits, OwnSetting, Wait};
 use crate::policy::overview::outlook::keeps_quorum;
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::policy::overview::silence_kind::SilenceKind;
+use crate::policy::silence::SilenceKind;
 use crate::policy::sync::guards::covers;
 use crate::policy::sync::target::{Known, at_promotion, is_as_strict};
 use crate::types::{Follow, NodeName, Nodes, Role, Score, SyncMode};

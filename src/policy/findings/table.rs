@@ -48,7 +48,7 @@ const ANY_MOVE: &[Step] = &[Demote, Succeed];
 /// The server is stopped, and is meant to start again.
 const ANY_STOP: &[Step] = &[Restart, Demote, Leave];
 
-pub(crate) static TABLE: &[Row] = &[
+pub static TABLE: &[Row] = &[
     // The two sites.
     brief_issue("site-ticket", sites::ticket).only(WithTwoSites).forbids(&[Demote]),
     brief_issue("site-address", sites::address).only(WithTwoSites),

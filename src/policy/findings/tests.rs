@@ -9,12 +9,14 @@ use crate::cluster::{Cluster, reason_kinds};
 use crate::policy::doctor::facts::Sites;
 use crate::policy::doctor::tests::{apply, healthy};
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, Pause, RESTORED_ON};
-use crate::policy::overview::facts::{Overview, Published, Silence, Source, UNPROVEN};
+use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop, two_of_three};
+use crate::policy::silence::{Complaint, Silence};
 use crate::policy::site::adoption::{Identity, Step};
 use crate::policy::site::facts::{Other, Site, Ticket, View};
+use crate::types::ReasonKind;
 use crate::types::{History, Lsn, Moment, NodeName, Promotion, Record, Role, Score, Succession, SystemId, Timeline};
 
 fn facts(changes: &[Change]) -> Facts {
@@ -63,8 +65,8 @@ fn causes_come_before_their_effects() {
     let misspelt: Change = |it| server(it, 0).standby_names = Some("svr2".to_owned());
     let table: &[(&[Change], &str)] = &[
         (&[], ""),
-        (&[|it| it.servers.iter_mut().for_each(|it| it.1 = Err(Silence::NotAsked(String::new())))], ""),
-        (&[|it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))], "no-answer"),
+        (&[|it| it.servers.iter_mut().for_each(|it| it.1 = Err(Silence::NotAsked("".into())))], ""),
+        (&[|it| it.servers[1].1 = Err(Silence::NoAnswer("".into()))], "no-answer"),
         (&[|it| it.source = Source::Disk], "cluster-down"),
         (&[|it| server(it, 1).role = Role::Primary], "two-primaries no-primary"),
         (&[|it| it.status.members[0].presence = Presence::Unclean], "node-unclean no-primary"),
@@ -123,9 +125,9 @@ fn causes_come_before_their_effects() {
 fn no_command_is_offered_that_interrupts_a_working_primary() {
     let maintenance: Change = |it| (it.status.in_maintenance, it.status.is_unmanaged) = (true, true);
     let restart: Change = |it| it.held_back.get_or_insert_default().push(step("restart", "pgsql", "srv1"));
-    let dead: Change = |it| it.servers[0].1 = Err(Silence::NoAnswer(String::new()));
+    let dead: Change = |it| it.servers[0].1 = Err(Silence::NoAnswer("".into()));
     let away: Change = |it| (it.status.members[0].presence, it.status.members[0].role) = (Presence::Offline, None);
-    let unproven: Change = |it| it.servers[0].1 = Err(Silence::NotAsked(UNPROVEN.to_owned()));
+    let unproven: Change = |it| it.servers[0].1 = Err(Complaint::unproven().into());
     let paused: Change = |it| it.definition.pause = Some(Pause { until: None, by: String::new() });
     let down: Change = |it| {
         it.source = Source::Disk;
@@ -172,7 +174,7 @@ fn a_reason_is_shown_only_with_the_state_that_it_was_given_for() {
         ("refuses the agent", "refuses the agent", true),
         ("cloning 35 %", "rewinding fails", false),
     ] {
-        let mut overview = changed(&[|it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))]);
+        let mut overview = changed(&[|it| it.servers[1].1 = Err(Silence::NoAnswer("".into()))]);
         overview.status.members[1].state = Some(state.to_owned());
         let reasons = [(node("srv2"), (given_for.to_owned(), "Permission denied".to_owned()))].into();
         let found = issues(&Facts { reasons, ..Facts::of(overview, "pgbaton".to_owned()) });
@@ -182,7 +184,7 @@ fn a_reason_is_shown_only_with_the_state_that_it_was_given_for() {
 
 #[test]
 fn a_promotion_gives_the_former_primary_some_seconds_to_start_and_all_standbys_to_get_a_score() {
-    let silent: Change = |it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()));
+    let silent: Change = |it| it.servers[1].1 = Err(Silence::NoAnswer("".into()));
     let starting = changed(&[silent, |it| it.status.members[1].doing = Some("starting".to_owned())]);
     let unranked = changed(&[|it| it.status.members[1].score = Some(Score::NEVER)]);
     for (ago, previous, counts) in
@@ -217,7 +219,7 @@ fn record(overview: &mut Overview) {
 fn a_reloaded_primary_that_was_not_asked_is_still_the_primary() {
     let reloaded: Change = |it| {
         record(it);
-        it.servers[0].1 = Err(Silence::NotAsked(String::new()));
+        it.servers[0].1 = Err(Silence::NotAsked("".into()));
         let primary = &mut it.status.members[0];
         (primary.role, primary.score, primary.state) =
             (Some(Role::Standby), Some(Score::ELECTED), Some("primary".into()));
@@ -321,11 +323,11 @@ fn no_switchover_brings_about_an_error_of_doctors() {
 #[test]
 fn no_stream_is_interrupted_that_could_not_be_resumed() {
     let mut facts = healthy();
-    facts.streaming[0].1 = Err(Silence::NoAnswer("password authentication failed".to_owned()));
+    facts.streaming[0].1 = Err(Complaint::of_libpq("password authentication failed").into());
     let refusals = ["srv1", "srv2", "srv3"].map(|name| refusal(&facts, Operation::Restart(&node(name))));
     assert_eq!(refusals, ["could-not-reconnect", "", "could-not-reconnect"]);
     assert_eq!(refusal(&facts, Operation::HandOver), "could-not-reconnect");
-    facts.streaming[0].1 = Err(Silence::NoAnswer("no pg_hba.conf entry".to_owned()));
+    facts.streaming[0].1 = Err(Complaint::of_libpq("no pg_hba.conf entry").into());
     assert_eq!(refusal(&facts, Operation::HandOver), "");
 }
 
@@ -518,15 +520,22 @@ fn the_manual_lists_every_issue() {
     assert_eq!(listed, ids);
 }
 
+/// srv2 is stopped, and has published that kind for its exit reason.
+fn failed_start(kind: ReasonKind, reason: &str) -> Facts {
+    let mut facts = facts(&[|it| _ = stop(it, 1)]);
+    fail(&mut facts.overview, reason);
+    facts.reason_kinds = facts.overview.status.failures.iter().map(|failure| (failure.clone(), kind)).collect();
+    facts
+}
+
 #[test]
 fn an_old_cib_is_cured_by_the_upgrade_and_no_cleanup() {
-    let down: Change = |it| _ = stop(it, 1);
-    let old: Change = |it| {
-        fail(it, "this database was upgraded, and the resource has the old paths again; run pgbaton upgrade --to 17");
-    };
-    assert_eq!(advice(&facts(&[down, old])), "unfinished-upgrade on srv2: pgbaton upgrade --to 17");
-    let unfinished: Change = |it| fail(it, "an upgrade is unfinished here; run pgbaton upgrade --cancel on this node");
-    let facts = facts(&[down, unfinished]);
+    let old = failed_start(ReasonKind::OldPaths(17), "the resource has the old paths again");
+    assert_eq!(advice(&old), "unfinished-upgrade on srv2: pgbaton upgrade --to 17");
+    let facts = failed_start(
+        ReasonKind::UnfinishedUpgrade,
+        "an upgrade is unfinished here; run pgbaton upgrade --cancel on this node",
+    );
     assert_eq!(advice(&facts), "unfinished-upgrade on srv2: pgbaton upgrade --cancel");
     assert!(issues(&facts)[1].finding.cause.ends_with("--cancel on srv2"));
 }
@@ -540,8 +549,8 @@ fn an_upgrade_that_gathers_statistics_forbids_only_a_restore() {
 
 #[test]
 fn a_restore_that_was_cancelled_elsewhere_is_cancelled_on_its_node() {
-    let unfinished: Change = |it| fail(it, "a restore is unfinished here; run pgbaton restore --cancel");
-    assert_eq!(advice(&facts(&[|it| _ = stop(it, 1), unfinished])), "disabled on srv2: pgbaton restore --cancel");
+    let facts = failed_start(ReasonKind::UnfinishedRestore, "a restore is unfinished here");
+    assert_eq!(advice(&facts), "disabled on srv2: pgbaton restore --cancel");
 }
 
 #[test]

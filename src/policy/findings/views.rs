@@ -12,7 +12,7 @@ use crate::types::NodeName;
 
 /// What the rules have found, in the order of the table.
 #[derive(Debug)]
-pub(crate) struct Findings {
+pub struct Findings {
     all: Vec<Found>,
     /// The rows that this cluster has, and whether each rule has applied.
     rows: Vec<(&'static Row, bool)>,
@@ -20,37 +20,37 @@ pub(crate) struct Findings {
 
 /// A finding with its row.
 #[derive(Clone, Debug)]
-pub(crate) struct Found {
-    pub(crate) row: &'static Row,
-    pub(crate) finding: Finding,
+pub struct Found {
+    pub row: &'static Row,
+    pub finding: Finding,
     /// Whether an earlier finding about the same node explains it.
     is_effect: bool,
     /// Whether the administrator has overruled it, so that it forbids nothing.
-    pub(crate) is_ignored: bool,
+    pub is_ignored: bool,
     /// Whether the command would let that happen.
     pub(super) may_be_ignored: bool,
 }
 
 /// How a check of `doctor`'s has ended.
 #[derive(Debug)]
-pub(crate) struct Report {
-    pub(crate) check: &'static Check,
+pub struct Report {
+    pub check: &'static Check,
     /// The grade of its gravest finding.
-    pub(crate) grade: Grade,
+    pub grade: Grade,
     /// What it has found, and what it could not look at.
-    pub(crate) findings: Vec<Finding>,
+    pub findings: Vec<Finding>,
 }
 
 impl Found {
     /// Whether the database is without a primary, or without the protection of the cluster.
-    pub(crate) fn is_error(&self) -> bool {
+    pub fn is_error(&self) -> bool {
         self.finding.grade == Grade::Error
     }
 }
 
 impl Findings {
     /// Applies every rule. One whose facts were not gathered finds nothing, and says so.
-    pub(crate) fn of(facts: &Facts) -> Self {
+    pub fn of(facts: &Facts) -> Self {
         let mut findings = Findings { all: Vec::new(), rows: Vec::new() };
         let mut explained = BTreeSet::new();
         for row in TABLE.iter().filter(|row| applies(row, facts)) {
@@ -72,7 +72,7 @@ impl Findings {
     }
 
     /// For a command with `--ignore`. Overrules the findings with these IDs, as far as their rows allow that.
-    pub(crate) fn ignoring(mut self, ids: &[String]) -> Self {
+    pub fn ignoring(mut self, ids: &[String]) -> Self {
         for found in &mut self.all {
             found.may_be_ignored = found.row.may_be_ignored;
             found.is_ignored = found.may_be_ignored && ids.iter().any(|id| id == found.row.id);
@@ -81,7 +81,7 @@ impl Findings {
     }
 
     /// For a command that deals with these findings itself.
-    pub(crate) fn despite(mut self, ids: &[&str]) -> Self {
+    pub fn despite(mut self, ids: &[&str]) -> Self {
         for found in &mut self.all {
             found.is_ignored |= ids.contains(&found.row.id);
         }
@@ -89,7 +89,7 @@ impl Findings {
     }
 
     /// What needs an administrator's attention now. Each has a command.
-    pub(crate) fn issues(&self, facts: &Facts) -> Vec<Found> {
+    pub fn issues(&self, facts: &Facts) -> Vec<Found> {
         let mut issues = Vec::new();
         let mut only_urgent = false;
         for found in self.shown().filter(|it| it.row.is_issue && it.finding.grade >= Grade::Warning) {
@@ -111,7 +111,7 @@ impl Findings {
     }
 
     /// All checks of `doctor`'s, with the grades that findings have there. The `ignored` ones have no findings.
-    pub(crate) fn checks(&self, ignored: &[String]) -> Vec<Report> {
+    pub fn checks(&self, ignored: &[String]) -> Vec<Report> {
         let mut reports: Vec<Report> = Vec::new();
         for check in self.rows.iter().filter_map(|(row, _)| row.check.as_ref()) {
             if reports.iter().any(|report| report.check.id == check.id) {
@@ -142,18 +142,18 @@ impl Findings {
     }
 
     /// Why this node's standby will not follow by itself. Every command that waits for a standby ends on that.
-    pub(crate) fn hindrance(&self, node: &NodeName) -> Option<String> {
+    pub fn hindrance(&self, node: &NodeName) -> Option<String> {
         let found = self.all.iter().find(|found| found.row.lasts && found.finding.nodes().contains(node))?;
         Some(format!("{} [{}]", found.finding.cause, found.row.id))
     }
 
     /// Whether the primary stays alone until somebody acts, since each other node is away or has a hindrance.
-    pub(crate) fn leave_alone(&self, overview: &Overview, primary: &NodeName) -> bool {
+    pub fn leave_alone(&self, overview: &Overview, primary: &NodeName) -> bool {
         let mut others = overview.status.members.iter().filter(|it| it.name != *primary && overview.is_expected(it));
         others.all(|member| member.presence == Presence::Offline || self.hindrance(&member.name).is_some())
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Found> {
+    pub fn all(&self) -> impl Iterator<Item = &Found> {
         self.all.iter()
     }
 
@@ -176,12 +176,12 @@ impl Findings {
 }
 
 /// Whether `doctor` has a check of this name.
-pub(crate) fn is_check(id: &str) -> bool {
+pub fn is_check(id: &str) -> bool {
     TABLE.iter().filter_map(|row| row.check).any(|check| check.id == id)
 }
 
 /// The rows with this ID.
-pub(crate) fn rows_named(id: &str) -> impl Iterator<Item = &'static Row> {
+pub fn rows_named(id: &str) -> impl Iterator<Item = &'static Row> {
     TABLE.iter().filter(move |row| row.id == id)
 }
 

@@ -26,11 +26,11 @@ use crate::policy::overview::definition::Definition;
 use crate::types::{NodeName, Role};
 
 /// How long Pacemaker is given to begin the stops, by an action that has to start the server in any case.
-pub(crate) const BRIEFLY: Duration = Duration::from_secs(3);
+pub const BRIEFLY: Duration = Duration::from_secs(3);
 
 /// Which node the transition that demotes this one promotes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Successor {
+pub enum Successor {
     ThisNode,
     AnotherNode,
     Nobody,
@@ -39,15 +39,15 @@ pub(crate) enum Successor {
 /// The virtual addresses that leave this node after its demotion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Departure {
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) resources: Vec<String>,
+pub struct Departure {
+    pub addresses: Vec<IpAddr>,
+    pub resources: Vec<String>,
     /// The timeouts of their stops together. An address that is still there afterwards is unmanaged or blocked.
-    pub(crate) seconds: u64,
+    pub seconds: u64,
 }
 
 /// What leaves of the `parts` that go with the primary. `None` if the start is not to wait for anything.
-pub(crate) fn departure(definition: &Definition, mut parts: Vec<Part>, successor: Successor) -> Option<Departure> {
+pub fn departure(definition: &Definition, mut parts: Vec<Part>, successor: Successor) -> Option<Departure> {
     match successor {
         Successor::ThisNode => return None,
         Successor::AnotherNode => {}
@@ -66,7 +66,7 @@ pub(crate) fn departure(definition: &Definition, mut parts: Vec<Part>, successor
 
 /// How far Pacemaker is with the stops of the addresses on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stop {
+pub enum Stop {
     /// The node may still have the IP address: with a cloud's route, each node can carry it all the time.
     Done,
     /// It stops one of them, or another resource, which may have to stop first.
@@ -76,14 +76,14 @@ pub(crate) enum Stop {
 
 /// What an election needs of a server whose start was deferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub enum Need {
     Nothing,
     StartAtOnce,
     StartAfterDeparture,
 }
 
 /// `has_all_wal` names the standbys that the shutdown has waited for. An election `is_repeated` if one has failed.
-pub(crate) fn need(own: &NodeName, candidate: &NodeName, has_all_wal: &[String], is_repeated: bool) -> Need {
+pub fn need(own: &NodeName, candidate: &NodeName, has_all_wal: &[String], is_repeated: bool) -> Need {
     if candidate == own {
         return Need::StartAtOnce;
     }
@@ -93,7 +93,7 @@ pub(crate) fn need(own: &NodeName, candidate: &NodeName, has_all_wal: &[String],
 
 /// The same for a last primary that stays down for its unlogged tables. A candidate that lacks its WAL yields to it at
 /// first, and has to fetch that WAL only if it is `picked` again.
-pub(crate) fn need_while_waiting(own: &NodeName, candidate: &NodeName, picked: Option<&NodeName>) -> Need {
+pub fn need_while_waiting(own: &NodeName, candidate: &NodeName, picked: Option<&NodeName>) -> Need {
     if candidate != own && picked == Some(candidate) { Need::StartAtOnce } else { Need::Nothing }
 }
 

@@ -93,7 +93,6 @@ pub enum Step {
 }
 
 /// The step that follows from the state, from whether `standby.signal` is there, and from what was ordered.
-#[must_use]
 pub fn next(state: &State, is_standby: bool, promotion: Promotion) -> Step {
     match state {
         State::Absent(what) => Step::RefuseAbsent(what.clone()),
@@ -117,7 +116,6 @@ fn standby(promotion: Promotion) -> Step {
 }
 
 /// The step for a recovering primary, with `left` of the demotion's `time` remaining.
-#[must_use]
 pub fn recovering(is_elsewhere: bool, left: Duration, time: Duration) -> Step {
     match is_elsewhere || left < time * 4 / 10 {
         true => Step::Restart(Manner::Force),
@@ -132,7 +130,6 @@ pub fn recovering(is_elsewhere: bool, left: Duration, time: Duration) -> Step {
 /// transition, 0 is harmless; when the transition is known to have none, 0 would claim a standby that
 /// is not there. Where the notification before the demotion did not come through, the recovery of a failed
 /// instance is the likely case.
-#[must_use]
 pub fn gone_counts_as_demoted(stop_planned: Option<bool>) -> bool {
     stop_planned.unwrap_or(true)
 }
@@ -141,7 +138,6 @@ pub fn gone_counts_as_demoted(stop_planned: Option<bool>) -> bool {
 pub type Server = (i32, u64);
 
 /// Whether the `running` server was told to promote. `noted` is the server that the agent told, and whether it hangs.
-#[must_use]
 pub fn promotion(
     noted: Option<(Server, bool)>,
     running: impl FnOnce() -> Option<Server>,
@@ -156,7 +152,6 @@ pub fn promotion(
 }
 
 /// Whether the `running` server is the cluster's primary. `promoted` is the server that the agent promoted.
-#[must_use]
 pub fn is_the_clusters_primary(
     promoted: Option<Server>,
     running: impl FnOnce() -> Option<Server>,
@@ -172,7 +167,7 @@ pub const AFTER_CHECKPOINT: Duration = Duration::from_secs(10);
 
 /// A checkpoint that takes this long is followed by a second one. Clients would wait for the buffers that were changed
 /// meanwhile.
-pub(crate) const LONG_CHECKPOINT: Duration = Duration::from_millis(250);
+pub const LONG_CHECKPOINT: Duration = Duration::from_millis(250);
 
 /// The primary that is to be demoted.
 #[derive(Clone, Copy, Debug)]
@@ -224,7 +219,6 @@ pub fn checkpoint(facts: CheckpointFacts, has_quorum: impl FnOnce() -> bool) -> 
 }
 
 /// Whether a checkpoint that `took` this long is repeated, with this much of the notification's time `remaining`.
-#[must_use]
 pub fn repeats_checkpoint(took: Duration, remaining: Duration) -> bool {
     took >= LONG_CHECKPOINT && remaining > AFTER_CHECKPOINT + took
 }

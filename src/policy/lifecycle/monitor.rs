@@ -69,7 +69,6 @@ pub enum Answer {
 }
 
 /// The answer that follows from the state.
-#[must_use]
 pub fn answer(state: &State, probe: bool) -> Answer {
     match state {
         State::Running(role) => Answer::Running(*role),
@@ -104,7 +103,7 @@ const WITHOUT_FORK: Duration = Duration::from_secs(30);
 
 /// The answer for a server in which every monitor has found that for this long. One that admits a client now and then is
 /// at a limit, which a restart would not raise.
-pub(crate) fn without_fork(role: Role, lasts: Duration, newest_login: Option<Duration>, why: &str) -> Answer {
+pub fn without_fork(role: Role, lasts: Duration, newest_login: Option<Duration>, why: &str) -> Answer {
     if lasts < WITHOUT_FORK || newest_login.is_some_and(|age| age < WITHOUT_FORK) {
         return Answer::RunningWithWarning(role, why.to_owned());
     }
@@ -125,7 +124,6 @@ pub struct Recovery {
 }
 
 /// The answer for a server that has been recovering for longer than a moment.
-#[must_use]
 pub fn recovering(recovery: &Recovery) -> Answer {
     let failure =
         |why: &str| Answer::Failed(failed(recovery.role), format!("the server is starting or recovering: {why}"));
@@ -152,7 +150,6 @@ fn failed(was: Role) -> ExitCode {
 
 /// The time to note for the suspended process `pid`, and whether the monitor fails. `noted` is the process and the time
 /// that the last monitor noted; times are milliseconds since boot.
-#[must_use]
 pub fn suspension(pid: i32, noted: Option<(i32, u64)>, now_ms: u64) -> (u64, bool) {
     let since = noted.filter(|(noted, _)| *noted == pid).map_or(now_ms, |(_, since)| since);
     (since, Duration::from_millis(now_ms.saturating_sub(since)) >= SUSPENDED)
@@ -166,7 +163,6 @@ pub const FLUSH_HANGS: Duration = Duration::from_secs(30);
 pub type FlushSeen = ((i32, u64), u64);
 
 /// The current observation, and since when it has been unchanged, in milliseconds since boot.
-#[must_use]
 pub fn unflushed_since(
     before: Option<(FlushSeen, u64)>,
     now: Option<FlushSeen>,

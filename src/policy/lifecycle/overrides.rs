@@ -76,7 +76,6 @@ pub enum Override {
 
 impl Override {
     /// What is added to the server's command line.
-    #[must_use]
     pub fn options(self) -> Vec<String> {
         let (conninfo, command) = ("primary_conninfo=".to_owned(), "restore_command=".to_owned());
         let on = |timeline: Timeline| format!("recovery_target_timeline={timeline}");
@@ -89,7 +88,6 @@ impl Override {
     }
 
     /// The overrides on a server's command line. The last value of a setting wins.
-    #[must_use]
     pub fn of(arguments: &[String]) -> Option<Self> {
         let value =
             |name: &str| arguments.iter().rev().find_map(|argument| argument.strip_prefix(name)?.strip_prefix('='));
@@ -102,7 +100,6 @@ impl Override {
     }
 
     /// The overrides that replace `before` when the archive hangs.
-    #[must_use]
     pub fn without_archive(before: Option<Self>) -> Self {
         match before {
             None => Override::WithoutArchive(None),
@@ -113,7 +110,6 @@ impl Override {
 
     /// Whether a server with these overrides must be restarted to follow a primary on this timeline, from which it has
     /// not diverged. `waited` is how long it has needed WAL that only its archive may have.
-    #[must_use]
     pub fn is_over(self, primary: Timeline, waited: Option<Duration>) -> bool {
         match self {
             Override::Alone => true,
@@ -135,7 +131,6 @@ impl fmt::Display for Override {
 
 /// The options for a server that is to be promoted and whose WAL receiver hangs. It keeps its archive, which may have
 /// more WAL. If it is not promoted after all, it counts as [`Override::Alone`] and is restarted to follow.
-#[must_use]
 pub fn without_upstream() -> Vec<String> {
     vec!["-c".to_owned(), "primary_conninfo=".to_owned()]
 }
@@ -155,7 +150,6 @@ pub struct Stopped {
 
 /// The overrides for a start without a primary. `restores` (from an archive, to the latest timeline) is called only if
 /// needed.
-#[must_use]
 pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Option<Override> {
     match stopped {
         Stopped { is_fork: true, .. } => Some(Override::Alone),
@@ -166,7 +160,6 @@ pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Opt
 
 /// The overrides for a second try after the server exited during startup; `None` if there is no second try. They are
 /// dropped only if the server complained about its own timeline, whose history may have to come from the archive.
-#[must_use]
 pub fn second_try(
     first: Option<Override>,
     words: &str,
@@ -200,7 +193,6 @@ pub enum Archive {
 
 /// Judges `restore_command` by how long it has been `running`, and how long it and the startup process have been
 /// `idle`.
-#[must_use]
 pub fn archive(running: Option<Duration>, idle: Duration) -> Archive {
     match running {
         None => Archive::Quiet,
@@ -212,14 +204,12 @@ pub fn archive(running: Option<Duration>, idle: Duration) -> Archive {
 /// Whether the archive holds up a promotion that was `ordered` this long ago and has this much `time`. Even a command
 /// that times out is run again for each file that PostgreSQL asks for (`writeTimeLineHistory`, `findNewestTimeLine` in
 /// timeline.c).
-#[must_use]
 pub fn holds_up_promotion(ordered: Duration, time: Duration, running: impl FnOnce() -> Option<Duration>) -> bool {
     const GLANCE: Duration = Duration::from_secs(3);
     ordered >= SLOW.min(time / 3) && running().is_some_and(|running| running >= GLANCE)
 }
 
 /// The timeline whose archived history file made the start fail, from the server's English message (`StartupXLOG`).
-#[must_use]
 pub fn misleading(words: &str) -> Option<Timeline> {
     let (_, rest) = words.split_once("requested timeline ")?;
     let (number, _) = rest.split_once(" is not a child of this server's history")?;
@@ -230,14 +220,13 @@ pub fn misleading(words: &str) -> Option<Timeline> {
 pub const COMMANDS: [&str; 2] = ["restore_command", "recovery_end_command"];
 
 /// Whether a child of the startup process that hangs can only be `restore_command`.
-#[must_use]
 pub fn may_give_up_archive(settings: &Settings) -> bool {
     let [restores, ends] = COMMANDS.map(|name| settings.get(name).is_some_and(|command| !command.is_empty()));
     restores && !ends
 }
 
 /// Like [`archive`], but one that may not be given up is quiet. The facts cost time, and are read only if needed.
-pub(crate) fn archive_to_act_on(
+pub fn archive_to_act_on(
     idle: Duration,
     running: impl FnOnce() -> Option<Duration>,
     commands: impl FnOnce() -> Settings,
@@ -253,7 +242,6 @@ pub(crate) fn archive_to_act_on(
 
 /// The abandoned timeline of a standby at `own` that has the histories of these `younger` timelines and must follow
 /// `primary`.
-#[must_use]
 pub fn abandoned_timeline(own: Position, younger: &[Stretch], primary: &History) -> Option<Timeline> {
     younger.iter().map(|it| it.timeline).chain([own.timeline]).find(|timeline| !primary.has(*timeline))
 }
@@ -261,14 +249,12 @@ pub fn abandoned_timeline(own: Position, younger: &[Stretch], primary: &History)
 /// The abandoned timeline of a standby about to be promoted. It does not target a timeline that began earlier, unless
 /// it has streamed past the fork since its last connection; that case is indistinguishable from the many timelines it
 /// never targeted.
-#[must_use]
 pub fn timeline_ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
     younger.iter().find(|it| it.begin >= own.end).map(|it| it.timeline)
 }
 
 /// Whether the history that a starting server targets is an abandoned one. The server looks for its `checkpoint` only in
 /// the files of that history (`XLogFileReadAnyTLI`), and as a standby it waits for them without end.
-#[must_use]
 pub fn hides_checkpoint(checkpoint: Position, target: &History) -> bool {
     target.last().timeline > checkpoint.timeline && target.timeline_at(checkpoint.end) != checkpoint.timeline
 }

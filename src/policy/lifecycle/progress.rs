@@ -60,13 +60,12 @@ pub const LONG_REPLAY: Duration = Duration::from_secs(30);
 pub const LONG_START: Duration = Duration::from_secs(15);
 
 /// Whether replaying the bytes `left` will take long, at the rate of `replayed` bytes `within` this time.
-#[must_use]
 pub fn takes_long(left: u64, replayed: u64, within: Duration) -> bool {
     time_left(left, replayed, within) > LONG_REPLAY
 }
 
 /// How long the bytes `left` take at that rate; for ever if nothing was replayed.
-pub(crate) fn time_left(left: u64, replayed: u64, within: Duration) -> Duration {
+pub fn time_left(left: u64, replayed: u64, within: Duration) -> Duration {
     if left == 0 {
         return Duration::ZERO;
     }
@@ -89,7 +88,6 @@ pub struct Work {
 pub type Works = BTreeMap<i32, Work>;
 
 /// Whether any work was done between two samples.
-#[must_use]
 pub fn has_worked(before: &Works, now: &Works) -> bool {
     before.len() != now.len() || now.iter().any(|(pid, work)| before.get(pid).is_none_or(|before| more(before, work)))
 }
@@ -115,7 +113,6 @@ pub const CLOSE: u64 = 16 << 20;
 pub const ALL: u64 = 0;
 
 /// The streaming standbys that are at most `but_for` bytes behind the `end` of the primary's WAL.
-#[must_use]
 pub fn close_standbys(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<NodeName> {
     let is_close = |standby: &&Connected| {
         standby.state == SenderState::Streaming
@@ -126,7 +123,6 @@ pub fn close_standbys(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<No
 }
 
 /// The node that can take over. `close` names the standbys that have the WAL, possibly as PostgreSQL truncates names.
-#[must_use]
 pub fn successor<'a>(own: &NodeName, close: &[String], scores: &'a BTreeMap<NodeName, Score>) -> Option<&'a NodeName> {
     let is = |name: &str, node: &NodeName| name == node.as_str() || name == node.application_name();
     let may_be = |node: &&NodeName| close.iter().any(|name| is(name, node)) && *node != own;

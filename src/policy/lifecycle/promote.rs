@@ -63,7 +63,6 @@ pub enum Step {
 }
 
 /// The step that follows from the state.
-#[must_use]
 pub fn next(state: &State) -> Step {
     match state {
         State::Running(Role::Primary) | State::Restricted { role: Role::Primary, .. } => Step::Done,
@@ -73,13 +72,11 @@ pub fn next(state: &State) -> Step {
 }
 
 /// Whether a standby is in the last segment of its WAL, by the vote that its files give.
-#[must_use]
 pub fn is_done(vote: &Vote) -> bool {
     vote.reach().is_some_and(|reach| reach.to_replay == 0)
 }
 
 /// The nodes that can replace the candidate: their votes show as much WAL, and they are fit for promotion.
-#[must_use]
 pub fn stand_ins(own: Position, votes: &[(NodeName, Vote)]) -> Vec<NodeName> {
     let may = |vote: &Vote| vote.reach().is_some_and(|reach| reach.position >= own && reach.unfit.is_none());
     votes.iter().filter(|(_, vote)| may(vote)).map(|(node, _)| node.clone()).collect()
@@ -96,7 +93,6 @@ pub struct Followers {
 
 /// Whether a server that was told to promote is waiting for a WAL receiver that ignores signals. `idle` is how long its
 /// startup process has done nothing; `followers` is called only if needed.
-#[must_use]
 pub fn waits_for_receiver(idle: Duration, followers: impl FnOnce() -> Followers) -> bool {
     let is_deaf = |found: Followers| found.streams.is_none() && !found.is_suspended;
     idle >= STALLED && is_deaf(followers())
@@ -114,7 +110,6 @@ pub enum Prospect<'a> {
 }
 
 /// Decides by how long the startup process has been idle, and whether it or the receiver is suspended.
-#[must_use]
 pub fn prospect(idle: Duration, stand_ins: &[NodeName], is_suspended: bool) -> Prospect<'_> {
     match stand_ins.iter().min() {
         _ if idle < STALLED => Prospect::Waits,
@@ -125,7 +120,7 @@ pub fn prospect(idle: Duration, stand_ins: &[NodeName], is_suspended: bool) -> P
 }
 
 /// Whether the vote shows a replay backlog of at most [`REPLAY_TOLERANCE`].
-pub(crate) fn has_replayed(vote: &Vote) -> bool {
+pub fn has_replayed(vote: &Vote) -> bool {
     vote.reach().is_some_and(|reach| reach.to_replay <= REPLAY_TOLERANCE)
 }
 

@@ -42,7 +42,6 @@ impl fmt::Display for Lower {
 }
 
 /// The settings that are lower than the primary's. Unknown values are skipped.
-#[must_use]
 pub fn lower(own: &Settings, primary: &Settings) -> Vec<Lower> {
     let value = |settings: &Settings, name: &str| settings.get(name)?.parse().ok();
     let both = |name| Some(Lower { name, own: value(own, name)?, primary: value(primary, name)? });
@@ -50,19 +49,16 @@ pub fn lower(own: &Settings, primary: &Settings) -> Vec<Lower> {
 }
 
 /// Lists the settings for a message.
-#[must_use]
 pub fn in_words(lower: &[Lower]) -> String {
     lower.iter().map(Lower::to_string).collect::<Vec<_>>().join(", ")
 }
 
 /// The command-line options that raise these settings to the primary's values.
-#[must_use]
 pub fn options(lower: &[Lower]) -> Vec<String> {
     lower.iter().flat_map(|lower| ["-c".to_owned(), format!("{}={}", lower.name, lower.primary)]).collect()
 }
 
 /// The `configured` settings, overridden by a command line. The last value of a setting wins.
-#[must_use]
 pub fn as_given(configured: Settings, arguments: &[String]) -> Settings {
     let given = given_settings(arguments).into_iter().filter(|(name, _)| SIZES.contains(&name.as_str()));
     configured.into_iter().chain(given).collect()

@@ -75,7 +75,6 @@ pub enum Step {
 }
 
 /// The step that follows from the state.
-#[must_use]
 pub fn next(state: &State) -> Step {
     match state {
         State::Absent(what) => Step::RefuseAbsent(what.clone()),
@@ -111,7 +110,6 @@ pub struct Recovery {
 }
 
 /// Whether an action stops waiting for the recovery, with `left` of its `time` remaining.
-#[must_use]
 pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> bool {
     let waits_for_archive = recovery.fetches && recovery.idle >= AT_WORK;
     // A rewind may have taken most of the time.
@@ -120,7 +118,6 @@ pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> 
 
 /// Whether a stalled action fails early, because another node runs an instance that may be promoted. Starting instances
 /// do not count: on storage that stalls for all nodes, they would give way to each other.
-#[must_use]
 pub fn gives_way(own: &NodeName, running: &[NodeName], scores: &BTreeMap<NodeName, Score>) -> bool {
     scores.iter().any(|(node, score)| node != own && running.contains(node) && score.allows_promotion())
 }
@@ -138,7 +135,6 @@ pub enum AfterExit {
 
 /// Decides by the settings that are `lower` now and those `raised` for the last launch. They may differ: the server may
 /// have replayed another change made on the primary.
-#[must_use]
 pub fn after_exit(lower: &[Lower], raised: &[Lower], was_second_try: bool) -> AfterExit {
     if !lower.is_empty() && lower != raised {
         AfterExit::Raise
@@ -161,7 +157,6 @@ pub enum SettingsVerdict {
 }
 
 /// Decides, asking only as far as needed. A question that the cluster does not answer counts as a no.
-#[must_use]
 pub fn settings_verdict(
     has_complaints: bool,
     in_cluster: bool,

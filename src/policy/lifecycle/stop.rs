@@ -41,14 +41,12 @@ pub struct Budget {
 }
 
 /// The budget of an action that has `time` for stopping.
-#[must_use]
 pub fn budget(time: Duration) -> Budget {
     let share = |percent: u32| time * percent / 100;
     Budget { fast: share(70), immediate: share(85), kill: share(95) }
 }
 
 /// The time for the shutdown in a `stop` that has `time` left.
-#[must_use]
 pub fn for_shutdown(time: Duration) -> Duration {
     time - Duration::from_secs(12).min(time / 4)
 }
@@ -67,7 +65,6 @@ pub struct Stall {
 }
 
 /// Whether a fast shutdown is given up before its time is over.
-#[must_use]
 pub fn gives_up(stall: &Stall) -> bool {
     stall.idle >= STALLED && (stall.is_standby || stall.checkpoint_is_written || stall.is_elsewhere)
 }
@@ -75,7 +72,6 @@ pub fn gives_up(stall: &Stall) -> bool {
 /// The remaining budget when a fast shutdown is given up now. A hanging process obeys only SIGKILL, and one that
 /// survives that is waiting for its disk. A standby keeps the full time for this: nobody waits for it, and a slow disk
 /// would get its node fenced.
-#[must_use]
 pub fn after_giving_up(budget: Budget, now: Duration, is_standby: bool) -> Budget {
     let immediate = (now + Duration::from_secs(2)).min(budget.immediate);
     let kill = if is_standby { budget.kill } else { (immediate + Duration::from_secs(5)).min(budget.kill) };

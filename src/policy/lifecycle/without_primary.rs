@@ -18,22 +18,22 @@ use crate::types::Timeline;
 
 /// What is known of the instance.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Facts {
+pub struct Facts {
     /// It is about to be promoted.
-    pub(crate) is_elected: bool,
+    pub is_elected: bool,
     /// It is on a timeline that no promotion by Pacemaker made.
-    pub(crate) is_fork: bool,
-    pub(crate) was_stopped_cleanly: bool,
+    pub is_fork: bool,
+    pub was_stopped_cleanly: bool,
     /// It is a backup that has not been started yet.
-    pub(crate) is_backup: bool,
+    pub is_backup: bool,
     /// Its newest timeline.
-    pub(crate) own: Timeline,
-    pub(crate) course: Course,
+    pub own: Timeline,
+    pub course: Course,
 }
 
 /// How the instance's WAL relates to the last primary's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Course {
+pub enum Course {
     /// No newer timeline than its own is recorded.
     Current,
     /// A newer one is, and its WAL leads there.
@@ -44,7 +44,7 @@ pub(crate) enum Course {
 
 /// Whether the other nodes would know of a timeline that this instance has missed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Absence {
+pub enum Absence {
     /// It is recorded, or there is nothing to record.
     Known,
     Unrecorded,
@@ -52,7 +52,7 @@ pub(crate) enum Absence {
 
 /// What the configuration does with an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ArchiveUse {
+pub enum ArchiveUse {
     /// No newer timeline comes from there.
     None,
     /// It restores up to the latest timeline.
@@ -63,9 +63,9 @@ pub(crate) enum ArchiveUse {
 
 impl ArchiveUse {
     /// The settings that [`ArchiveUse::of`] reads.
-    pub(crate) const SETTINGS: [&str; 3] = ["restore_command", "recovery_target_timeline", "archive_mode"];
+    pub const SETTINGS: [&str; 3] = ["restore_command", "recovery_target_timeline", "archive_mode"];
 
-    pub(crate) fn of(settings: &Settings) -> ArchiveUse {
+    pub fn of(settings: &Settings) -> ArchiveUse {
         let [command, timeline, mode] = Self::SETTINGS.map(|name| settings.get(name).map_or("", String::as_str));
         if command.is_empty() || timeline != "latest" {
             ArchiveUse::None
@@ -78,19 +78,19 @@ impl ArchiveUse {
 }
 
 /// Whether an absence has to be recorded before the start.
-pub(crate) fn may_hide_absence(facts: &Facts) -> bool {
+pub fn may_hide_absence(facts: &Facts) -> bool {
     !facts.is_elected && facts.course == Course::LeadsOn
 }
 
 /// The cause to record for an instance with this objection. `archive` is called only if needed.
-pub(crate) fn absence_to_record(objection: Option<Objection>, archive: impl FnOnce() -> ArchiveUse) -> Option<Cause> {
+pub fn absence_to_record(objection: Option<Objection>, archive: impl FnOnce() -> ArchiveUse) -> Option<Cause> {
     let Some(Objection::LacksTimeline { theirs, primary, .. }) = objection else { return None };
     (archive() != ArchiveUse::None).then_some(Cause::MissedTimeline { primary, timeline: theirs })
 }
 
 /// The overrides for the start. `is_overtaken` tells whether any node has recorded or reserved a newer timeline. It and
 /// `archive` cost time, and are called only if needed.
-pub(crate) fn overrides(
+pub fn overrides(
     facts: &Facts,
     absence: Absence,
     is_overtaken: impl FnOnce() -> bool,

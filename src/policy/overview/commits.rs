@@ -19,7 +19,7 @@ use crate::types::{Failure, NodeName, Rank, Recorded, Role, SyncMode};
 
 /// What becomes of commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Commits {
+pub enum Commits {
     /// They wait for no standby, as far as is known.
     Asynchronous,
     GoOn,
@@ -32,14 +32,14 @@ pub(crate) enum Commits {
 
 impl Commits {
     /// Whether both are the same to a client, whatever the numbers of standbys.
-    pub(crate) fn is_like(self, other: Commits) -> bool {
+    pub fn is_like(self, other: Commits) -> bool {
         discriminant(&self) == discriminant(&other)
     }
 }
 
 /// Why commits would wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Wait {
+pub enum Wait {
     #[error(
         "with sync=strict all commits would wait: sync_standbys is {needed}, and {left} would be left; bring in another \
          standby first, or set sync=on meanwhile"
@@ -50,23 +50,23 @@ pub(crate) enum Wait {
 }
 
 /// The mode of synchronous commits. Where the parameter is not set, the record shows what the primary has decided.
-pub(crate) fn mode(overview: &Overview) -> Result<SyncMode, Failure> {
+pub fn mode(overview: &Overview) -> Result<SyncMode, Failure> {
     let by_record = if overview.durable.claim == Recorded::Absent { SyncMode::Off } else { SyncMode::On };
     Ok(overview.definition.parameters().sync()?.unwrap_or(by_record))
 }
 
 /// What the agent maintains in that mode, if anything.
-pub(crate) fn wish(overview: &Overview) -> Option<Wish> {
+pub fn wish(overview: &Overview) -> Option<Wish> {
     Wish::of(mode(overview).ok()?, &overview.definition.parameters()).ok()?
 }
 
 /// Whether the agent manages synchronous commits.
-pub(crate) fn are_managed(overview: &Overview) -> bool {
+pub fn are_managed(overview: &Overview) -> bool {
     wish(overview).is_some()
 }
 
 /// What becomes of the commits on this primary, present or future, when these nodes are gone.
-pub(crate) fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]) -> Commits {
+pub fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]) -> Commits {
     let parameters = overview.definition.parameters();
     let follows = |it: &&Member| match overview.leader() {
         Some(leader) => leader == *it || overview.streams(it),
@@ -98,7 +98,7 @@ pub(crate) fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]
 }
 
 /// Whether the agent on that primary would make this node a synchronous standby.
-pub(crate) fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node: &NodeName) -> bool {
+pub fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node: &NodeName) -> bool {
     let parameters = overview.definition.parameters();
     let attribute = &parameters.sync_zone;
     let zone = |member: &Member| Some((member.name.clone(), member.attributes.get(attribute)?.clone()));
@@ -110,14 +110,14 @@ pub(crate) fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node:
 
 /// An administrator's `synchronous_standby_names` that makes commits wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct OwnSetting {
-    pub(crate) count: usize,
+pub struct OwnSetting {
+    pub count: usize,
     names: Vec<String>,
 }
 
 impl OwnSetting {
     /// That of this node's server, under `sync=off`.
-    pub(crate) fn of(overview: &Overview, node: &NodeName) -> Option<Self> {
+    pub fn of(overview: &Overview, node: &NodeName) -> Option<Self> {
         if mode(overview) != Ok(SyncMode::Off) {
             return None;
         }
@@ -125,7 +125,7 @@ impl OwnSetting {
     }
 
     /// The forms of syncrep_gram.y: `a, b`, `2 (a, b)`, `FIRST 2 (a, b)` and `ANY 2 (a, b)`.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (head, list) = text.split_once('(').unwrap_or(("1", text));
         let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
         let names = list.split(',').map(|name| name.trim_matches([' ', '"', ')']).to_owned());
@@ -133,17 +133,17 @@ impl OwnSetting {
         (!names.is_empty()).then_some(OwnSetting { count, names })
     }
 
-    pub(crate) fn names(&self, node: &NodeName) -> bool {
+    pub fn names(&self, node: &NodeName) -> bool {
         self.names.iter().any(|name| is_match(node, name))
     }
 
     /// Whether a standby with this `application_name` can confirm commits.
-    pub(crate) fn admits(&self, standby: &str) -> bool {
+    pub fn admits(&self, standby: &str) -> bool {
         self.has_wildcard() || self.names.iter().any(|name| name.eq_ignore_ascii_case(standby))
     }
 
     /// The text of a setting, with these names last.
-    pub(crate) fn extended(text: &str, names: &[String]) -> String {
+    pub fn extended(text: &str, names: &[String]) -> String {
         let added: String = names.iter().map(|name| format!(", \"{name}\"")).collect();
         match text.trim_end().strip_suffix(')') {
             Some(open) => format!("{open}{added})"),
@@ -156,7 +156,7 @@ impl OwnSetting {
     }
 
     /// Whether it cannot be satisfied without the node, whichever others stream.
-    pub(crate) fn needs(&self, node: &NodeName) -> bool {
+    pub fn needs(&self, node: &NodeName) -> bool {
         self.names(node) && !self.has_wildcard() && self.names.len() <= self.count
     }
 

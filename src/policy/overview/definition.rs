@@ -34,12 +34,12 @@ pub struct Definition {
 }
 
 /// The permanent attribute with the day of a node's last drill. No decision rests on it.
-pub(crate) const DRILLED: &str = "pgbaton_drilled";
+pub const DRILLED: &str = "pgbaton_drilled";
 /// The meta attribute that names the node of an unfinished `pgbaton restore`.
-pub(crate) const RESTORED_ON: &str = "pgbaton-restore-on";
+pub const RESTORED_ON: &str = "pgbaton-restore-on";
 
 /// The meta attribute that names the node whose restore has replaced the records.
-pub(crate) const ACCEPTED_ON: &str = "pgbaton-restore-accepted-on";
+pub const ACCEPTED_ON: &str = "pgbaton-restore-accepted-on";
 
 impl Definition {
     /// The recurring monitors that are not disabled.
@@ -48,13 +48,12 @@ impl Definition {
     }
 
     /// Whether this primitive is the resource, or is colocated with it.
-    #[must_use]
     pub fn concerns(&self, id: &str) -> bool {
         id == self.resource || self.dependents.iter().any(|dependent| dependent == id)
     }
 
     /// The values that are malformed, and those that never reach the agent because of their name or their place.
-    pub(crate) fn complaints(&self) -> Vec<String> {
+    pub fn complaints(&self) -> Vec<String> {
         let is_parameter = |name: &&String| TABLE.iter().any(|entry| entry.name == *name);
         let is_generic = |name: &&String| ["trace_", "OCF_", "CRM_meta_"].iter().any(|start| name.starts_with(start));
         let unknown = self.values.keys().filter(|name| !is_parameter(name) && !is_generic(name)).map(|name| {
@@ -69,7 +68,6 @@ impl Definition {
     }
 
     /// The parameters as the agent reads them.
-    #[must_use]
     pub fn parameters(&self) -> Parameters {
         Parameters::read(|name| self.values.get(name).map(|value| value.trim()).filter(|value| !value.is_empty()))
     }
@@ -92,7 +90,7 @@ pub struct Operation {
 
 impl Operation {
     /// Whether it is a recurring monitor that is not disabled.
-    pub(crate) fn is_monitor(&self) -> bool {
+    pub fn is_monitor(&self) -> bool {
         self.name == "monitor" && !self.interval.is_zero() && self.options.get("enabled").is_none_or(|it| is_true(it))
     }
 }
@@ -118,7 +116,6 @@ pub struct Move {
 
 impl Move {
     /// Whether it has no effect any more.
-    #[must_use]
     pub fn has_expired(&self, now: Moment) -> bool {
         self.until.is_some_and(|until| until <= now)
     }
@@ -135,7 +132,6 @@ pub struct Pause {
 
 impl Pause {
     /// Whether it is in effect.
-    #[must_use]
     pub fn holds(&self, now: Moment) -> bool {
         self.until.is_none_or(|until| now < until)
     }

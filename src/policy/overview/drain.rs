@@ -6,11 +6,11 @@ use crate::types::{Moment, NodeName};
 
 /// The drain is complete once that node is in standby mode too.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Drain {
-    pub(crate) node: NodeName,
-    pub(crate) since: Moment,
+pub struct Drain {
+    pub node: NodeName,
+    pub since: Moment,
     /// Who has asked for it, and why.
-    pub(crate) by: String,
+    pub by: String,
 }
 
 impl fmt::Display for Drain {

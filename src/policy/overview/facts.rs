@@ -4,16 +4,14 @@ use std::collections::BTreeMap;
 
 use super::definition::Definition;
 use super::pacemaker::{Member, Planned, Presence, Status};
-use super::silence_kind::{SilenceKind, is_late};
 use crate::policy::election::ballots::Ballots;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::Scores;
 use crate::policy::instance_state::Activity;
 use crate::policy::lag::Lag;
+use crate::policy::silence::{Silence, SilenceKind};
 use crate::policy::standby_health::Course;
 use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
-
-pub use super::silence_kind::UNPROVEN;
 
 /// Where the cluster configuration was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,49 +43,6 @@ pub struct Overview {
     pub servers: Vec<(NodeName, Result<Server, Silence>)>,
     /// During a maintenance: what Pacemaker would do at its end, if that could be simulated.
     pub held_back: Option<Vec<Planned>>,
-}
-
-/// Why a server has said nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Silence {
-    /// This node or this user cannot ask. That says nothing about the server.
-    NotAsked(String),
-    /// It refused the connection, or did not answer.
-    NoAnswer(String),
-}
-
-impl Silence {
-    /// From the complaint about a connection.
-    pub(crate) fn of(why: String) -> Self {
-        if matches!(SilenceKind::of(&why), SilenceKind::Unproven | SilenceKind::NotAsked) {
-            Silence::NotAsked(why)
-        } else {
-            Silence::NoAnswer(why)
-        }
-    }
-
-    /// The cause, for decisions.
-    pub(crate) fn kind(&self) -> SilenceKind {
-        SilenceKind::of(self.why())
-    }
-
-    /// Whether more time might have brought an answer.
-    pub(crate) fn is_late(&self) -> bool {
-        is_late(self.why())
-    }
-
-    /// Whether the server has rejected this node's replication role, by the server's or libpq's words.
-    #[must_use]
-    pub fn is_refusal(&self) -> bool {
-        self.kind().is_login_refused()
-    }
-
-    /// The reason.
-    #[must_use]
-    pub fn why(&self) -> &str {
-        let (Silence::NotAsked(why) | Silence::NoAnswer(why)) = self;
-        why
-    }
 }
 
 /// What a server says about itself. Without SQL, its replay, senders and slots are not known.
@@ -123,25 +78,21 @@ pub struct Server {
 
 impl Overview {
     /// The answer of that node's server, if it was to be asked.
-    #[must_use]
     pub fn answer(&self, node: &NodeName) -> Option<&Result<Server, Silence>> {
         self.servers.iter().find(|(name, _)| name == node).map(|(_, answer)| answer)
     }
 
     /// What that node's server has said.
-    #[must_use]
     pub fn server(&self, node: &NodeName) -> Option<&Server> {
         self.answer(node)?.as_ref().ok()
     }
 
     /// Whether that node's server has not answered.
-    #[must_use]
     pub fn is_silent(&self, node: &NodeName) -> bool {
         matches!(self.answer(node), Some(Err(Silence::NoAnswer(_))))
     }
 
     /// Whether a primary answers on that node, or something listens there that could be one.
-    #[must_use]
     pub fn may_take_writes(&self, node: &NodeName) -> bool {
         self.answer(node).is_some_and(|answer| match answer {
             Ok(server) => server.role == Role::Primary,
@@ -150,7 +101,6 @@ impl Overview {
     }
 
     /// The role of a node's instance: what its server says, else what Pacemaker believes.
-    #[must_use]
     pub fn role(&self, member: &Member) -> Option<Role> {
         match self.answer(&member.name) {
             Some(Ok(server)) => Some(server.role),
@@ -170,25 +120,21 @@ impl Overview {
     }
 
     /// The nodes that are, or may still be, primaries.
-    #[must_use]
     pub fn primaries(&self) -> Vec<&Member> {
         self.status.members.iter().filter(|member| self.role(member) == Some(Role::Primary)).collect()
     }
 
     /// The only primary.
-    #[must_use]
     pub fn primary(&self) -> Option<&Member> {
         if let [one] = self.primaries()[..] { Some(one) } else { None }
     }
 
     /// The only primary, if Pacemaker has promoted it and has quorum.
-    #[must_use]
     pub fn leader(&self) -> Option<&Member> {
         self.primary().filter(|primary| self.status.has_quorum && self.status.promoted() == Some(primary))
     }
 
     /// The same, or the primary that Pacemaker is about to promote once more, as it does for a second after a reload.
-    #[must_use]
     pub fn serving(&self) -> Option<&Member> {
         let is_recorded = |it: &&Member| self.durable.record.as_ref().is_some_and(|record| record.primary == it.name);
         let is_due = |it: &&Member| it.score >= Some(Score::ELECTED) && it.presence == Presence::Online;
@@ -196,13 +142,11 @@ impl Overview {
     }
 
     /// The resources that belong with the primary and do not run.
-    #[must_use]
     pub fn stopped_followers(&self) -> Vec<&String> {
         self.definition.followers.iter().filter(|id| self.dependents().contains(&(id.as_str(), None))).collect()
     }
 
     /// Whether the primary's commits wait for standbys that it lacks: by its agent's word, or by its WAL senders.
-    #[must_use]
     pub fn commits_wait(&self, primary: &Member) -> bool {
         let lacks_senders = |server: &Server| {
             let may_confirm = |(name, state): &(String, String)| name != "pgbaton" && state != "async";
@@ -216,19 +160,16 @@ impl Overview {
     }
 
     /// Whether the record of synchronous commits counts on this node.
-    #[must_use]
     pub fn holds_commits(&self, node: &NodeName) -> bool {
         self.durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node))
     }
 
     /// Whether the CIB says anything about the present.
-    #[must_use]
     pub fn has_status(&self) -> bool {
         self.status.members.iter().any(|member| member.presence != Presence::Unknown)
     }
 
     /// Whether this node is meant to have an instance. One that is there only for quorum is not.
-    #[must_use]
     pub fn is_expected(&self, member: &Member) -> bool {
         let running = self.status.members.iter().filter(|other| other.role.is_some()).count();
         let limit = self.definition.meta.get("clone-max").and_then(|number| number.parse::<usize>().ok());
@@ -237,20 +178,17 @@ impl Overview {
     }
 
     /// The colocated resources, each with a node that it runs on.
-    #[must_use]
     pub fn dependents(&self) -> Vec<(&str, Option<&NodeName>)> {
         let place = |id| self.status.others.iter().filter(|(other, _)| other == id).find_map(|(_, node)| node.as_ref());
         self.definition.dependents.iter().map(|id| (id.as_str(), place(id))).collect()
     }
 
     /// The promotion scores.
-    #[must_use]
     pub fn scores(&self) -> Scores {
         self.status.members.iter().filter_map(|member| Some((member.name.clone(), member.score?))).collect()
     }
 
     /// Whether a standby's replay is paused: by its server's word, else by its agent's.
-    #[must_use]
     pub fn is_paused(&self, member: &Member) -> bool {
         match self.server(&member.name) {
             Some(server) if server.replayed.is_some() || server.role == Role::Primary => server.is_paused,
@@ -259,7 +197,6 @@ impl Overview {
     }
 
     /// Whether an instance runs of which neither its server nor its agent has told what it does.
-    #[must_use]
     pub fn is_obscure(&self, member: &Member) -> bool {
         let has_told =
             self.server(&member.name).is_some_and(|it| self.says_it_streams(it).is_some() || it.role == Role::Primary);
@@ -270,7 +207,6 @@ impl Overview {
     }
 
     /// Whether a standby receives WAL from another server, and is not stalled: by its server's word, else by its agent's.
-    #[must_use]
     pub fn streams(&self, member: &Member) -> bool {
         let shown = || member.instance_state().is_some_and(|state| state.is_streaming());
         match self.answer(&member.name) {
@@ -284,7 +220,7 @@ impl Overview {
 
     /// Whether a standby with a WAL receiver gets no closer to the primary. One look shows no progress, so its monitor's
     /// verdict counts, unless the servers contradict that.
-    pub(crate) fn is_stalled(&self, member: &Member) -> bool {
+    pub fn is_stalled(&self, member: &Member) -> bool {
         let is_shown = member.shows(&Activity::Stalled) && !self.status.is_unwatched(member.name.as_str());
         let primary = self.primary().and_then(|primary| self.server(&primary.name));
         let (Some(standby), Some(primary)) = (self.server(&member.name), primary) else { return is_shown };
@@ -311,7 +247,6 @@ impl Overview {
     }
 
     /// The bytes of the primary's WAL that a standby has not received.
-    #[must_use]
     pub fn behind(&self, node: &NodeName) -> Option<u64> {
         let (primary, standby) = (self.server(&self.primary()?.name)?, self.server(node)?);
         let follows = standby.streams == Some(true) && self.streams(self.status.member(node.as_str())?);
@@ -321,7 +256,6 @@ impl Overview {
     }
 
     /// The bytes that a standby has received and not replayed.
-    #[must_use]
     pub fn unreplayed(&self, node: &NodeName) -> Option<u64> {
         let server = self.server(node)?;
         Some(server.position.end.bytes_beyond(server.replayed?))
@@ -349,13 +283,11 @@ pub struct Published {
 
 impl Published {
     /// What a node tells about its instance, unless that was stopped since.
-    #[must_use]
     pub fn about(&self, member: &Member) -> Option<&About> {
         self.about.get(&member.name).filter(|_| member.role.is_some())
     }
 
     /// The settings that wait for a restart there.
-    #[must_use]
     pub fn pending(&self, member: &Member) -> Vec<&str> {
         self.about(member).iter().flat_map(|about| &about.pending).map(|setting| setting.name.as_str()).collect()
     }

@@ -50,7 +50,6 @@ pub struct Forecast {
 
 impl<'a> Election<'a> {
     /// Among the instances that are not on a lost node.
-    #[must_use]
     pub fn new(overview: &'a Overview, published: &'a Published, lost: &[NodeName]) -> Self {
         let remains = |it: &&Member| it.presence == Presence::Online && it.role.is_some() && !lost.contains(&it.name);
         let members = overview.status.members.iter().filter(remains);
@@ -62,12 +61,12 @@ impl<'a> Election<'a> {
     }
 
     /// The same, where no WAL is fetched from a node that is out of the candidate's reach.
-    pub(crate) fn with(self, reachability: &Reachability) -> Self {
+    pub fn with(self, reachability: &Reachability) -> Self {
         Election { reachability: reachability.clone(), ..self }
     }
 
     /// The verdict in the end, if the candidate would yield to a node that is neither promoted nor within its reach.
-    pub(crate) fn last_verdict(&self, candidate: &NodeName) -> Verdict {
+    pub fn last_verdict(&self, candidate: &NodeName) -> Verdict {
         let is_banned =
             |node: &NodeName| self.overview.status.member(node.as_str()).is_some_and(|it| it.unpromotable_by.is_some());
         match self.verdict(candidate, false) {
@@ -79,7 +78,7 @@ impl<'a> Election<'a> {
     }
 
     /// The voters that may not be promoted, and from which none that may could fetch WAL.
-    pub(crate) fn unreached_sources(&self) -> Vec<&'a NodeName> {
+    pub fn unreached_sources(&self) -> Vec<&'a NodeName> {
         let voters =
             self.overview.status.members.iter().filter(|it| self.voters.contains(&it.name) && it.holds_its_port());
         let (banned, candidates): (Vec<_>, Vec<_>) = voters.partition(|it| it.unpromotable_by.is_some());
@@ -90,13 +89,11 @@ impl<'a> Election<'a> {
     }
 
     /// The vote of a node.
-    #[must_use]
     pub fn vote(&self, node: &NodeName) -> Vote {
         vote_of(node, &self.ballots)
     }
 
     /// The voters whose position is not known. In the real election they may still read it from their files.
-    #[must_use]
     pub fn unknown(&self) -> Vec<&NodeName> {
         let is_asked =
             |node: &&NodeName| self.overview.status.member(node.as_str()).is_some_and(|it| !it.in_maintenance);
@@ -104,7 +101,6 @@ impl<'a> Election<'a> {
     }
 
     /// The verdict if Pacemaker picked this candidate, for the first time or despite corrected scores.
-    #[must_use]
     pub fn verdict(&self, candidate: &NodeName, insists: bool) -> Verdict {
         let (vote, durable) = (&self.vote(candidate), &self.overview.durable);
         let round = Round { candidate, vote, among: &self.voters, ballots: &self.ballots, durable, insists };
@@ -113,9 +109,6 @@ impl<'a> Election<'a> {
     }
 
     /// Plays the election to its end.
-    ///
-    /// # Errors
-    /// Those of the scheduler.
     pub fn play<E>(&self, schedule: Scheduler<'_, E>) -> Result<Forecast, E> {
         let mut scores = self.overview.scores();
         let (mut plan, mut picks) = (schedule(&scores)?, Vec::new());
@@ -204,7 +197,6 @@ impl Questions for Election<'_> {
 }
 
 /// Whether the verdict leads to the candidate's promotion.
-#[must_use]
 pub fn promotes(verdict: &Verdict) -> bool {
     matches!(verdict, Verdict::Promote(_) | Verdict::CatchUp { .. })
 }

@@ -21,23 +21,23 @@ use crate::types::{Ballot, Claim, Lsn, NodeName, Position, Recorded, Score, Stor
 
 /// A way to a primary, and its price.
 #[derive(Clone, Debug)]
-pub(crate) struct Loss {
+pub struct Loss {
     /// The node whose WAL survives. Another may have to fetch it, and be promoted instead.
-    pub(crate) source: NodeName,
-    pub(crate) survives: Position,
+    pub source: NodeName,
+    pub survives: Position,
     /// Each refusal in words, and what overrules it.
-    pub(crate) refusals: Vec<(String, Overruling)>,
+    pub refusals: Vec<(String, Overruling)>,
     /// The nodes that have more, or may have.
-    pub(crate) given_up: Vec<(NodeName, Beyond)>,
+    pub given_up: Vec<(NodeName, Beyond)>,
     /// The record by which no acknowledged commit is lost.
-    pub(crate) covered_by: Option<Claim>,
+    pub covered_by: Option<Claim>,
     /// The facts once all refusals are overruled.
-    pub(crate) afterwards: (Overview, Published),
+    pub afterwards: (Overview, Published),
 }
 
 /// What a node has beyond the surviving WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Beyond {
+pub enum Beyond {
     /// At least up to there.
     Until(Position),
     /// What it has written after a promotion by hand.
@@ -49,7 +49,7 @@ pub(crate) enum Beyond {
 
 /// What an accepted loss has come to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Survival {
+pub enum Survival {
     AsAccepted,
     /// More WAL has turned up before the promotion, up to there.
     More(Position),
@@ -59,7 +59,7 @@ pub(crate) enum Survival {
 
 /// Why there is no loss to accept.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error("{0} takes writes, or may; see pgbaton status")]
     Writes(NodeName),
     #[error("no instance with data runs; start one, or see pgbaton-backups(7)")]
@@ -85,7 +85,7 @@ pub(crate) enum Refusal {
 
 impl Loss {
     /// `wished` is the node whose data is to be kept; by default the one with the most WAL on the cluster's timelines.
-    pub(crate) fn plan(
+    pub fn plan(
         before: &Overview,
         published: &Published,
         reachability: &Reachability,
@@ -148,12 +148,12 @@ impl Loss {
         Ok(loss)
     }
 
-    pub(crate) fn overrulings(&self) -> impl Iterator<Item = &Overruling> {
+    pub fn overrulings(&self) -> impl Iterator<Item = &Overruling> {
         self.refusals.iter().map(|(_, overruling)| overruling)
     }
 
     /// What has survived, by where the new primary's timeline begins. `None` until that is on record.
-    pub(crate) fn survival(&self, before: &Overview, now: &Overview) -> Option<Survival> {
+    pub fn survival(&self, before: &Overview, now: &Overview) -> Option<Survival> {
         let (earlier, record) = (before.durable.record.as_ref(), now.durable.record.as_ref()?);
         if earlier == Some(record) || now.leader()?.name != record.primary {
             return None;
@@ -180,7 +180,7 @@ impl Loss {
     }
 
     /// Whether consent to `accepted` covers this: no less survives, and no node has returned that could help.
-    pub(crate) fn is_within(&self, accepted: &Loss) -> bool {
+    pub fn is_within(&self, accepted: &Loss) -> bool {
         let is_new = |it: &Member| match accepted.afterwards.0.status.member(it.name.as_str()) {
             Some(was) => {
                 it.presence == Presence::Online
@@ -266,7 +266,7 @@ fn known_end_of_last_primary(
 }
 
 /// Whether a refusal may end without anybody's help: Pacemaker is at work, or an instance has yet to tell its position.
-pub(crate) fn may_end_by_itself(overview: &Overview, published: &Published) -> bool {
+pub fn may_end_by_itself(overview: &Overview, published: &Published) -> bool {
     let is_on_its_way = |it: &Member| match it.presence {
         Presence::Unclean | Presence::Pending => true,
         Presence::Offline | Presence::Unknown => false,
@@ -365,9 +365,9 @@ fn suppose(overruling: &Overruling, overview: &mut Overview, published: &mut Pub
 mod tests {
     use super::*;
     use crate::policy::election::candidacy::Disqualification;
-    use crate::policy::overview::facts::Silence;
     use crate::policy::overview::sample::{Change, changed, node, server, stop, two_of_three};
     use crate::policy::reachability::Unreached;
+    use crate::policy::silence::Silence;
     use crate::types::{Newer, Role, Timeline};
 
     fn at(bytes: u64) -> Position {
@@ -441,7 +441,7 @@ mod tests {
 
     #[test]
     fn an_instance_whose_wal_cannot_be_read_is_stopped_first() {
-        let overview = without_primary(&[|it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))]);
+        let overview = without_primary(&[|it| it.servers[1].1 = Err(Silence::NoAnswer("".into()))]);
         let vote = Vote::Unknown { why: String::new(), at_least: Some(at(100)) };
         let published =
             Published { ballots: vec![(node("srv3"), Ballot::Vote(Vec::new(), vote))], ..Published::default() };
@@ -512,7 +512,7 @@ mod tests {
         assert!(may_end(|it| it.status.members[0].presence = Presence::Unclean));
         assert!(may_end(|it| it.status.members[0].presence = Presence::Online));
         assert!(may_end(|it| it.status.members[1].doing = Some("promoting".to_owned())));
-        assert!(may_end(|it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))));
+        assert!(may_end(|it| it.servers[1].1 = Err(Silence::NoAnswer("".into()))));
     }
 
     #[test]

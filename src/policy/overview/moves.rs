@@ -6,13 +6,12 @@ use super::pacemaker::Member;
 use crate::types::NodeName;
 
 /// The id of the ban that keeps a new node from promotion until it has caught up.
-pub(crate) fn joining_ban_id(clone: &str, node: &NodeName) -> String {
+pub fn joining_ban_id(clone: &str, node: &NodeName) -> String {
     format!("cli-ban-{clone}-joining-{node}")
 }
 
 /// The command that removes a constraint, and none about another node. `crm_resource --clear` does not find a preference
 /// that has a lifetime (seen with 2.1.5).
-#[must_use]
 pub fn clear_command(constraint: &Move) -> String {
     match constraint.until {
         Some(_) => format!("cibadmin --delete --xpath \"//rsc_location[@id='{}']\"", constraint.id),
@@ -21,13 +20,12 @@ pub fn clear_command(constraint: &Move) -> String {
 }
 
 /// Whether this is the constraint of a switchover that has expired, or has done its work.
-pub(crate) fn is_spent(overview: &Overview, constraint: &Move) -> bool {
+pub fn is_spent(overview: &Overview, constraint: &Move) -> bool {
     constraint.is_switchover && (constraint.has_expired(overview.at) || is_established(overview, &constraint.node))
 }
 
 /// Whether this node would stay the primary without a constraint. Until its first monitor the old primary has the
 /// higher score.
-#[must_use]
 pub fn is_established(overview: &Overview, node: &NodeName) -> bool {
     let Some(primary) = overview.status.promoted().filter(|it| it.name == *node && it.doing.is_none()) else {
         return false;

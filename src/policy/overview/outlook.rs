@@ -1,17 +1,17 @@
 //! What a forecast means for quorum, commits and clients, and how far it can be trusted.
 
 use super::commits::{self, Commits, Wait};
-use super::facts::{Overview, Silence};
+use super::facts::Overview;
 use super::forecast::{Election, Forecast};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::reachability::Reachability;
+use crate::policy::silence::Silence;
 use crate::types::{NodeName, Score, Vote, size};
 
 /// Whether quorum outlasts the loss; Pacemaker's simulation does not work that out. `spare` is how many votes Corosync
 /// has beyond quorum, each node counting as one. Without it, exactly half of the nodes may or may not be enough.
-#[must_use]
 pub fn keeps_quorum(overview: &Overview, lost: &[NodeName], spare: Option<usize>) -> Option<bool> {
     let voting = overview.status.members.iter().filter(|member| !member.is_remote);
     let present = voting.clone().filter(|it| matches!(it.presence, Presence::Online | Presence::Pending));
@@ -25,7 +25,6 @@ pub fn keeps_quorum(overview: &Overview, lost: &[NodeName], spare: Option<usize>
 }
 
 /// The primary, unless the plan interrupts it.
-#[must_use]
 pub fn survivor<'a>(overview: &'a Overview, plan: &[Planned]) -> Option<&'a NodeName> {
     let primary = &overview.leader()?.name;
     let there = plan.iter().filter(|step| step.node == primary.as_str() && step.verb != "reload");
@@ -34,7 +33,6 @@ pub fn survivor<'a>(overview: &'a Overview, plan: &[Planned]) -> Option<&'a Node
 }
 
 /// What could make it come otherwise.
-#[must_use]
 pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum: Option<bool>) -> Vec<String> {
     let mut doubts = Vec::new();
     if quorum.is_none() {
@@ -60,11 +58,7 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
 }
 
 /// What is known to stand in the way of the forecast's winner.
-pub(crate) fn doubt_about_winner(
-    overview: &Overview,
-    forecast: &Forecast,
-    reachability: &Reachability,
-) -> Option<String> {
+pub fn doubt_about_winner(overview: &Overview, forecast: &Forecast, reachability: &Reachability) -> Option<String> {
     let (winner, verdict) = forecast.winner.as_ref()?;
     let has_failed =
         overview.status.failures.iter().any(|it| it.action == "promote" && it.resource == overview.definition.resource);
@@ -78,7 +72,6 @@ pub(crate) fn doubt_about_winner(
 }
 
 /// What Pacemaker would be surprised by on this node, if it managed the instance again.
-#[must_use]
 pub fn difference(overview: &Overview, member: &Member) -> Option<String> {
     let name = &member.name;
     match overview.answer(name)? {
@@ -92,7 +85,6 @@ pub fn difference(overview: &Overview, member: &Member) -> Option<String> {
 
 /// A node that may serve the clients outside of Pacemaker's control, while no promoted one answers. Bringing the
 /// cluster back would stop or fence that server, and might discard what it has written.
-#[must_use]
 pub fn outsider(overview: &Overview) -> Option<&NodeName> {
     let status = &overview.status;
     if status.has_quorum
@@ -121,7 +113,6 @@ fn is_recorded(overview: &Overview, node: &NodeName) -> bool {
 }
 
 /// How the end of a maintenance could cost the clients their primary, or its last commits.
-#[must_use]
 pub fn interruption(overview: &Overview) -> Option<String> {
     let is_stranger = |it: &&Member| overview.serving() != Some(it) && !overview.is_silent(&it.name);
     let stranger = overview.primaries().into_iter().filter(is_stranger).find_map(|it| difference(overview, it));
@@ -129,7 +120,6 @@ pub fn interruption(overview: &Overview) -> Option<String> {
 }
 
 /// Without monitors, a primary records no standby as left behind. The record of synchronous commits stays true.
-#[must_use]
 pub fn unwatched_loss(overview: &Overview) -> Option<String> {
     let last = overview.durable.record.as_ref().filter(|_| overview.durable.claim.claim().is_none())?.primary.as_str();
     (overview.status.member(last)?.presence != Presence::Online && overview.status.is_unwatched(last))
@@ -153,7 +143,6 @@ fn planned_interruption(overview: &Overview) -> Option<String> {
 }
 
 /// What is gone after this promotion.
-#[must_use]
 pub fn loss(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String {
     let best = if let Verdict::CatchUp { from, .. } = verdict { from } else { winner };
     let recorded = overview.durable.claim.for_system(|| overview.server(winner).map(|server| server.system));
@@ -167,7 +156,6 @@ pub fn loss(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String
 }
 
 /// What the winner has to replay.
-#[must_use]
 pub fn replay(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String {
     let fetched =
         if let Verdict::CatchUp { theirs, ours, .. } = verdict { theirs.end.bytes_beyond(ours.end) } else { 0 };
@@ -179,7 +167,6 @@ pub fn replay(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> Stri
 }
 
 /// What becomes of synchronous commits on this primary, old or new, when these nodes are gone.
-#[must_use]
 pub fn commits(overview: &Overview, primary: &NodeName, lost: &[NodeName]) -> Option<String> {
     let is_unwatched = overview.status.is_unwatched(primary.as_str());
     Some(match commits::without(overview, primary, lost) {
@@ -196,7 +183,6 @@ pub fn commits(overview: &Overview, primary: &NodeName, lost: &[NodeName]) -> Op
 }
 
 /// The verdict on a node in a few words.
-#[must_use]
 pub fn verdict_in_brief(election: &Election<'_>, forecast: &Forecast, member: &Member) -> String {
     let name = &member.name;
     let winner = forecast.winner.as_ref().map(|(winner, _)| winner);
@@ -222,7 +208,7 @@ pub fn verdict_in_brief(election: &Election<'_>, forecast: &Forecast, member: &M
 }
 
 /// The primary's state with the standbys that stream now. Its own count is two monitors old.
-pub(crate) fn recounted(overview: &Overview, state: InstanceState) -> InstanceState {
+pub fn recounted(overview: &Overview, state: InstanceState) -> InstanceState {
     let members = &overview.status.members;
     let is_known = |it: &Member| match overview.answer(&it.name) {
         Some(Ok(_)) => !overview.is_obscure(it),
@@ -253,7 +239,7 @@ mod tests {
 
     #[test]
     fn the_primarys_count_of_standbys_agrees_with_their_servers() {
-        let starting = changed(&[two_of_three, |it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))]);
+        let starting = changed(&[two_of_three, |it| it.servers[1].1 = Err(Silence::NoAnswer("".into()))]);
         assert_eq!(
             recounted(&starting, InstanceState::parse("primary, 0 of 2 in sync")).to_string(),
             "primary, 1 of 2 in sync"

@@ -14,7 +14,7 @@ use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::types::{Lsn, NodeName};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OwnCommits {
+pub enum OwnCommits {
     None,
     /// With the fork, if the node shows it.
     BeyondFork(Option<Lsn>),
@@ -23,7 +23,7 @@ pub(crate) enum OwnCommits {
 
 impl OwnCommits {
     /// `reported` is what the node says in its present state, or with a failure if its instance is down.
-    pub(crate) fn of(overview: &Overview, member: &Member, reported: ReportedWal) -> OwnCommits {
+    pub fn of(overview: &Overview, member: &Member, reported: ReportedWal) -> OwnCommits {
         if overview.streams(member) {
             return OwnCommits::None;
         }
@@ -65,7 +65,7 @@ impl OwnCommits {
         }
     }
 
-    pub(crate) fn in_words(self, node: &NodeName, primary: &NodeName) -> String {
+    pub fn in_words(self, node: &NodeName, primary: &NodeName) -> String {
         let lost = "lost for good, and so is WAL that it has not archived";
         match self {
             OwnCommits::None => format!("{node} has no commit that {primary} lacks"),

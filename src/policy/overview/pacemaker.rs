@@ -29,25 +29,21 @@ pub struct Status {
 
 impl Status {
     /// Whether Pacemaker leaves any instance alone.
-    #[must_use]
     pub fn has_unwatched(&self) -> bool {
         self.is_unmanaged || self.members.iter().any(|member| member.in_maintenance)
     }
 
     /// Whether Pacemaker leaves that node's instance alone.
-    #[must_use]
     pub fn is_unwatched(&self, node: &str) -> bool {
         self.is_unmanaged || self.member(node).is_some_and(|member| member.in_maintenance)
     }
 
     /// The node of this name.
-    #[must_use]
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.name.as_str() == name)
     }
 
     /// The promoted node, if there is exactly one and it is not lost.
-    #[must_use]
     pub fn promoted(&self) -> Option<&Member> {
         let mut promoted = self.members.iter().filter(|member| member.role == Some(Role::Primary));
         promoted.next().filter(|member| promoted.next().is_none() && member.presence == Presence::Online)
@@ -91,17 +87,16 @@ pub struct Member {
 
 impl Member {
     /// What its agent has last said about the instance.
-    pub(crate) fn instance_state(&self) -> Option<InstanceState> {
+    pub fn instance_state(&self) -> Option<InstanceState> {
         self.state.as_deref().map(InstanceState::parse)
     }
 
     /// Whether that is this activity, with whatever remarks.
-    pub(crate) fn shows(&self, activity: &Activity) -> bool {
+    pub fn shows(&self, activity: &Activity) -> bool {
         self.instance_state().is_some_and(|state| state.activity() == activity)
     }
 
     /// Whether a server is known to run there. An instance counts as running without one while it rejoins.
-    #[must_use]
     pub fn holds_its_port(&self) -> bool {
         let is_up = self.role.is_some() && !matches!(self.doing.as_deref(), Some("starting" | "stopping"));
         self.presence == Presence::Online
@@ -183,7 +178,6 @@ impl fmt::Display for Planned {
 }
 
 /// A plan as what follows "Pacemaker would".
-#[must_use]
 pub fn in_words(plan: &[Planned]) -> String {
     let steps: Vec<_> = plan.iter().map(ToString::to_string).collect();
     if steps.is_empty() { "do nothing".to_owned() } else { steps.join(", ") }

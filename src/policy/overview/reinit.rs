@@ -13,10 +13,6 @@ use crate::policy::rejoin::discard::Disposal;
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, Role};
 
-// The path of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::findings::permit;
-
 /// A clone that may be asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Permit {
@@ -32,7 +28,7 @@ pub struct Permit {
 impl Permit {
     /// Whether an administrator who has agreed to this has agreed to `later`, too. A warning may have lapsed, for example
     /// because another standby has become synchronous.
-    pub(crate) fn covers(&self, later: &Permit) -> bool {
+    pub fn covers(&self, later: &Permit) -> bool {
         let has_new_warning = later.warnings.iter().any(|warning| !self.warnings.contains(warning));
         self.primary == later.primary && self.needs_release == later.needs_release && !has_new_warning
     }
@@ -40,7 +36,7 @@ impl Permit {
 
 /// Why no clone is asked for.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error(transparent)]
     Forbidden(#[from] Forbidden),
     #[error("{0} is the primary; move that role first: pgbaton switchover")]
@@ -53,18 +49,8 @@ pub(crate) enum Refusal {
     CommitsWouldWait(Wait),
 }
 
-/// Judges a new copy on `target`.
-pub(crate) fn judge(overview: &Overview, findings: &Findings, target: &Member) -> Result<Permit, Refusal> {
-    judge_with(overview, findings, target, Disposal::KeepAside)
-}
-
-/// The same, with what is to become of the old data. What a discard loses is for [`super::own_commits`] to say.
-pub(crate) fn judge_with(
-    overview: &Overview,
-    findings: &Findings,
-    target: &Member,
-    disposal: Disposal,
-) -> Result<Permit, Refusal> {
+/// Judges a new copy on `target`. What a discard loses is for [`super::own_commits`] to say.
+pub fn judge(overview: &Overview, findings: &Findings, target: &Member, disposal: Disposal) -> Result<Permit, Refusal> {
     let node = &target.name;
     if target.role == Some(Role::Primary) || overview.role(target) == Some(Role::Primary) {
         return Err(Refusal::IsPrimary(node.clone()));
@@ -87,7 +73,6 @@ pub(crate) fn judge_with(
 }
 
 /// Whether Pacemaker counts the instance as running and has no action for it under way.
-#[must_use]
 pub fn is_steady(member: &Member) -> bool {
     member.role.is_some() && !member.has_failed && member.doing.is_none()
 }
@@ -121,10 +106,10 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
 
 #[cfg(test)]
 mod tests {
-    use super::super::facts::Silence;
     use super::super::pacemaker::Presence;
     use super::super::sample::{Change, changed, node, server, stop};
     use super::*;
+    use crate::policy::silence::Silence;
     use crate::types::{Claim, Recorded, SystemId};
 
     #[test]
@@ -151,7 +136,7 @@ mod tests {
             (&[|it| server(it, 0).standby_names = Some("srv2".into())], "Err(by your synchronous_standby_names"),
             (&[|it| server(it, 1).role = Role::Primary], "Err(srv2 is the primary"),
             (&[|it| server(it, 2).role = Role::Primary], "Err(no single primary"),
-            (&[|it| it.servers[0].1 = Err(Silence::NoAnswer(String::new()))], "Err(no single primary"),
+            (&[|it| it.servers[0].1 = Err(Silence::NoAnswer("".into()))], "Err(no single primary"),
             (&[|it| it.status.is_unmanaged = true], "Err(pgsql-clone is unmanaged"),
             (&[|it| stop(it, 1).presence = Presence::Offline], "Err(srv2 is not in the cluster"),
             (&[|it| stop(it, 1).banned_by = Some("a-ban".into())], "Err(a-ban keeps"),
@@ -160,7 +145,10 @@ mod tests {
         ];
         for (changes, expected) in rows {
             let overview = changed(changes);
-            let verdict = format!("{:?}", permit(&overview, &overview.status.members[1]).map(|it| it.warnings));
+            let findings =
+                Findings::of(&crate::policy::findings::facts::Facts::of(overview.clone(), "pgbaton".to_owned()));
+            let verdict = judge(&overview, &findings, &overview.status.members[1], Disposal::KeepAside);
+            let verdict = format!("{:?}", verdict.map(|it| it.warnings).map_err(|refusal| refusal.to_string()));
             assert!(verdict.replace('"', "").starts_with(expected), "{verdict}, not {expected}");
         }
     }

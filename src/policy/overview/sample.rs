@@ -6,12 +6,12 @@ use super::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::policy::election::durable::Durable;
 use crate::types::{Claim, Lsn, Moment, NodeName, Position, Recorded, Role, Score, SystemId, Timeline};
 
-pub(crate) type Change = fn(&mut Overview);
+pub type Change = fn(&mut Overview);
 
 const END: Lsn = Lsn(1 << 30);
 
 /// srv1 is the primary, and srv2 has the better score.
-pub(crate) fn changed(changes: &[Change]) -> Overview {
+pub fn changed(changes: &[Change]) -> Overview {
     let members =
         vec![member("srv1", Score::PRIMARY), member("srv2", Score::of_rank(0)), member("srv3", Score::of_rank(1))];
     let (resource, clone, dependents) = ("pgsql".to_owned(), "pgsql-clone".to_owned(), vec!["vip".to_owned()]);
@@ -37,22 +37,22 @@ pub(crate) fn changed(changes: &[Change]) -> Overview {
     overview
 }
 
-pub(crate) fn node(name: &str) -> NodeName {
+pub fn node(name: &str) -> NodeName {
     name.parse().unwrap()
 }
 
-pub(crate) fn server(overview: &mut Overview, index: usize) -> &mut Server {
+pub fn server(overview: &mut Overview, index: usize) -> &mut Server {
     overview.servers[index].1.as_mut().unwrap()
 }
 
 /// Each commit is on two nodes.
-pub(crate) fn two_of_three(overview: &mut Overview) {
+pub fn two_of_three(overview: &mut Overview) {
     let nodes = overview.durable.nodes.iter().cloned().collect();
     overview.durable.claim = Recorded::Claim(SystemId(7), Claim { copies: 2, nodes });
 }
 
 /// Stops an instance.
-pub(crate) fn stop(overview: &mut Overview, index: usize) -> &mut Member {
+pub fn stop(overview: &mut Overview, index: usize) -> &mut Member {
     let member = &mut overview.status.members[index];
     overview.servers.retain(|(name, _)| *name != member.name);
     (member.role, member.state) = (None, None);
@@ -60,17 +60,17 @@ pub(crate) fn stop(overview: &mut Overview, index: usize) -> &mut Member {
 }
 
 /// Lists a failed start of srv2.
-pub(crate) fn fail(overview: &mut Overview, reason: &str) {
+pub fn fail(overview: &mut Overview, reason: &str) {
     let [resource, action, node, reason, call] = ["pgsql", "start", "srv2", reason, "1"].map(str::to_owned);
     overview.status.failures.push(FailedAction { resource, action, node, reason, call, is_degraded: false });
 }
 
-pub(crate) fn step(verb: &str, resource: &str, node: &str) -> Planned {
+pub fn step(verb: &str, resource: &str, node: &str) -> Planned {
     let [verb, resource, node] = [verb, resource, node].map(str::to_owned);
     Planned { ends_promoted: verb == "promote", verb, resource, node, is_blocked: false }
 }
 
-pub(crate) fn preference(name: &str) -> Move {
+pub fn preference(name: &str) -> Move {
     let [id, resource] = ["cli-prefer-pgsql-clone", "pgsql-clone"].map(str::to_owned);
     Move { id, resource, node: node(name), is_ban: false, is_for_primary: true, is_switchover: false, until: None }
 }

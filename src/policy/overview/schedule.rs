@@ -11,38 +11,38 @@ use std::time::Duration;
 
 use crate::types::{Moment, NodeName, span};
 
-pub(crate) const LATE: Duration = Duration::from_secs(300);
+pub const LATE: Duration = Duration::from_secs(300);
 
 /// The outcome of a command that has not ended.
-pub(crate) const BEGUN: &str = "it has begun, and not ended";
+pub const BEGUN: &str = "it has begun, and not ended";
 
 /// A `switchover` or `restart` that waits for its time, or has not succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Scheduled {
-    pub(crate) at: Moment,
+pub struct Scheduled {
+    pub at: Moment,
     /// The node whose timer waits.
-    pub(crate) node: NodeName,
-    pub(crate) user: String,
+    pub node: NodeName,
+    pub user: String,
     /// The node that must still be the primary.
-    pub(crate) primary: Option<NodeName>,
+    pub primary: Option<NodeName>,
     /// The command and its arguments, none of which has a blank.
-    pub(crate) command: String,
-    pub(crate) reason: Option<String>,
+    pub command: String,
+    pub reason: Option<String>,
     /// `None` until its time.
-    pub(crate) outcome: Option<String>,
+    pub outcome: Option<String>,
 }
 
 impl Scheduled {
-    pub(crate) fn verb(&self) -> &str {
+    pub fn verb(&self) -> &str {
         self.command.split(' ').next().unwrap_or_default()
     }
 
-    pub(crate) fn in_words(&self) -> String {
+    pub fn in_words(&self) -> String {
         format!("{} at {} UTC", self.command, self.at.plain())
     }
 
     /// The line for `status`, while it waits.
-    pub(crate) fn announcement(&self, now: Moment) -> Option<String> {
+    pub fn announcement(&self, now: Moment) -> Option<String> {
         let reason = self.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
         let text =
             format!("{}, in {} ({}@{}{reason})", self.in_words(), span(self.at.since(now)), self.user, self.node);
@@ -50,7 +50,7 @@ impl Scheduled {
     }
 
     /// Why it is not to be run now.
-    pub(crate) fn objection(&self, now: Moment, primary: Option<&NodeName>) -> Option<String> {
+    pub fn objection(&self, now: Moment, primary: Option<&NodeName>) -> Option<String> {
         if now.since(self.at) > LATE {
             return Some(format!("{} has missed that time", self.node));
         }
@@ -61,7 +61,7 @@ impl Scheduled {
     }
 
     /// Whether the command has begun, and has not ended.
-    pub(crate) fn has_begun(&self) -> bool {
+    pub fn has_begun(&self) -> bool {
         self.outcome.as_deref() == Some(BEGUN)
     }
 }

@@ -13,15 +13,9 @@ use crate::policy::findings::gate::{Forbidden, Operation, permit};
 use crate::policy::findings::views::Findings;
 use crate::types::{NodeName, Role, Score};
 
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use super::moves::is_established;
-#[doc(hidden)]
-pub use crate::compat::findings::{best, objection, origin};
-
 /// Why a switchover is not begun.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error(transparent)]
     Forbidden(#[from] Forbidden),
     #[error("there is no primary to move; see pgbaton explain")]
@@ -36,13 +30,13 @@ pub(crate) enum Refusal {
 }
 
 /// The primary, if it can be moved at all.
-pub(crate) fn movable_primary<'a>(overview: &'a Overview, findings: &Findings) -> Result<&'a Member, Refusal> {
+pub fn movable_primary<'a>(overview: &'a Overview, findings: &Findings) -> Result<&'a Member, Refusal> {
     permit(findings, overview, Operation::HandOver)?;
     overview.leader().ok_or(Refusal::NoPrimary)
 }
 
 /// Whether this node can take over.
-pub(crate) fn check_target(overview: &Overview, findings: &Findings, target: &Member) -> Result<(), Refusal> {
+pub fn check_target(overview: &Overview, findings: &Findings, target: &Member) -> Result<(), Refusal> {
     if target.role == Some(Role::Primary) {
         return Err(Refusal::IsPrimary(target.name.clone()));
     }
@@ -51,7 +45,7 @@ pub(crate) fn check_target(overview: &Overview, findings: &Findings, target: &Me
 
 /// The standby to take if none is named: one that is not delayed on purpose, has the highest priority among those
 /// that keep up, would win an election, and has the least to replay.
-pub(crate) fn choose_target<'a>(
+pub fn choose_target<'a>(
     overview: &'a Overview,
     findings: &Findings,
     primary: &NodeName,
@@ -83,7 +77,6 @@ pub(crate) fn choose_target<'a>(
 }
 
 /// Why Pacemaker's plan is not just this switchover, if it is not. Colocated resources may move or restart.
-#[must_use]
 pub fn surprise(overview: &Overview, plan: &[Planned], from: &NodeName, to: &NodeName) -> Option<String> {
     let definition = &overview.definition;
     let is = |step: &Planned, verb: &str, node: &NodeName| {
@@ -100,7 +93,6 @@ pub fn surprise(overview: &Overview, plan: &[Planned], from: &NodeName, to: &Nod
 
 /// Why the constraint is to be removed before the target is promoted, if there is a reason. Left in place, it would
 /// interrupt the clients once more as soon as the target recovers.
-#[must_use]
 pub fn setback(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
     let is_new = |it: &&_| !before.status.failures.contains(it);
     let mut failures = now.status.failures.iter().filter(is_new).filter(|it| !it.is_degraded);
@@ -124,7 +116,6 @@ pub fn setback(before: &Overview, now: &Overview, to: &NodeName) -> Option<Strin
 }
 
 /// What is amiss after the promotion, when Pacemaker has nothing more to do.
-#[must_use]
 pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
     if now.serving().is_none_or(|primary| primary.name != *to) {
         return Some("is not the primary any more".to_owned());
@@ -143,12 +134,7 @@ pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> 
 /// What the cluster still lacks of the strength that it had before: each standby of then, and the old primary, has to
 /// stream, and to count for a failover and for commits as it did. Then the next command finds what this one has found.
 /// The `hindered` ones will not come by themselves.
-pub(crate) fn awaited_of_standbys(
-    before: &Overview,
-    now: &Overview,
-    to: &NodeName,
-    hindered: &[NodeName],
-) -> Option<String> {
+pub fn awaited_of_standbys(before: &Overview, now: &Overview, to: &NodeName, hindered: &[NodeName]) -> Option<String> {
     let from = &before.leader()?.name;
     let is_candidate = |member: &Member| member.score.is_some_and(Score::allows_promotion);
     for was in before.status.members.iter().filter(|it| it.name != *to && (it.name == *from || before.streams(it))) {
@@ -196,10 +182,26 @@ mod tests {
     use crate::policy::findings::facts::Facts;
     use crate::policy::findings::views::Findings;
     use crate::policy::overview::definition::Move;
-    use crate::policy::overview::facts::Silence;
     use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
+    use crate::policy::silence::Silence;
     use crate::policy::sync::zones::Zones;
     use crate::types::{Lsn, Moment};
+
+    fn findings_of(overview: &Overview) -> Findings {
+        Findings::of(&crate::policy::findings::facts::Facts::of(overview.clone(), "pgbaton".to_owned()))
+    }
+
+    fn origin(overview: &Overview) -> Result<&Member, String> {
+        movable_primary(overview, &findings_of(overview)).map_err(|refusal| refusal.to_string())
+    }
+
+    fn objection(overview: &Overview, target: &Member) -> Option<String> {
+        check_target(overview, &findings_of(overview), target).err().map(|refusal| refusal.to_string())
+    }
+
+    fn best<'a>(overview: &'a Overview, primary: &NodeName) -> Result<&'a Member, String> {
+        choose_target(overview, &findings_of(overview), primary).map_err(|refusal| refusal.to_string())
+    }
 
     #[test]
     fn a_standby_that_may_not_run_any_more_is_not_waited_for() {
@@ -213,7 +215,13 @@ mod tests {
     fn a_standby_that_could_not_take_over_at_once_is_refused_and_passed_over() {
         let table: &[(Change, &str)] = &[
             (|it| stop(it, 1).presence = Presence::Offline, "srv2 is not in the cluster"),
-            (|it| it.servers[1].1 = Err(Silence::NotAsked("no pg_hba.conf entry".into())), "srv2 refuses the login"),
+            (
+                |it| {
+                    it.servers[1].1 =
+                        Err(Silence::NotAsked(crate::policy::silence::Complaint::of_libpq("no pg_hba.conf entry")))
+                },
+                "srv2 refuses the login",
+            ),
             (|it| server(it, 1).listens_on = Some("localhost".into()), "as the primary nobody could reach srv2"),
             (|it| server(it, 1).standby_names = Some("ANY 1 (\"srv2\")".into()), "commits on srv2 would wait"),
             (|it| server(it, 1).is_paused = true, "replay is paused on srv2"),
@@ -318,7 +326,7 @@ mod tests {
         assert_eq!(awaited(|_| (), shut_out), "srv3 to stream from srv2");
         assert_eq!(awaited(shut_out, shut_out), "");
         assert_eq!(awaited(|_| (), |it| server(it, 2).position.timeline.0 -= 1), "srv3 to stream from srv2");
-        let unasked: Change = |it| it.servers[2].1 = Err(Silence::NotAsked(String::new()));
+        let unasked: Change = |it| it.servers[2].1 = Err(Silence::NotAsked("".into()));
         assert_eq!([awaited(|_| (), unasked), awaited(unasked, unasked)], ["srv3 to stream from srv2", ""]);
         let one_sender: Change = |it| server(it, 1).senders = vec![("srv1".into(), "quorum".into())];
         assert_eq!(awaited(|_| (), one_sender), "srv3 to be a synchronous standby");

@@ -7,7 +7,7 @@ use crate::policy::reachability::Reachability;
 use crate::types::{NodeName, Role};
 
 /// Without the reports that no monitor keeps up to date, and those that a new stream has overtaken.
-pub(crate) fn current(overview: &Overview, mut published: Reachability) -> Reachability {
+pub fn current(overview: &Overview, mut published: Reachability) -> Reachability {
     published.0.retain(|node, failures| {
         let Some(member) = overview.status.member(node.as_str()) else { return false };
         let has_stream = overview.server(node).is_some() && overview.streams(member);
@@ -18,10 +18,7 @@ pub(crate) fn current(overview: &Overview, mut published: Reachability) -> Reach
 }
 
 /// The primary with its standbys, if none of them can connect to it. One alone may be at fault itself.
-pub(crate) fn primary<'a>(
-    overview: &'a Overview,
-    reachability: &Reachability,
-) -> Option<(&'a NodeName, Vec<&'a NodeName>)> {
+pub fn primary<'a>(overview: &'a Overview, reachability: &Reachability) -> Option<(&'a NodeName, Vec<&'a NodeName>)> {
     let primary = overview.leader().filter(|it| it.holds_its_port() && it.doing.is_none())?;
     let standbys: Vec<_> = standbys(overview).map(|it| &it.name).collect();
     let all_fail = standbys.iter().all(|standby| reachability.failure(standby, &primary.name).is_some());
@@ -29,7 +26,7 @@ pub(crate) fn primary<'a>(
 }
 
 /// The node whose WAL the election waits for, because it may not be promoted and no candidate can connect to it.
-pub(crate) fn awaited_source<'a>(
+pub fn awaited_source<'a>(
     overview: &'a Overview,
     published: &'a Published,
     reachability: &Reachability,

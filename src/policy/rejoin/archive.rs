@@ -51,7 +51,6 @@ pub enum FromArchive {
 }
 
 /// Compares an observation with the previous one.
-#[must_use]
 pub fn from_archive(look: &Look, before: Option<Before>) -> FromArchive {
     match before {
         _ if !look.has_command => FromArchive::Cannot,
@@ -61,12 +60,6 @@ pub fn from_archive(look: &Look, before: Option<Before>) -> FromArchive {
         _ => FromArchive::CatchesUp,
     }
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::archive::{UnarchivedStep, unarchived_step};
-#[doc(hidden)]
-pub use crate::policy::archive::command::archive_command_for;
 
 #[cfg(test)]
 mod tests {

@@ -72,7 +72,6 @@ pub enum Step {
 }
 
 /// The next step.
-#[must_use]
 pub fn next(old: Old, outside: &[Outside]) -> Step {
     let first = |holds: fn(&Outside) -> bool| outside.iter().position(holds);
     if let Some(at) = first(|place| place.in_place && place.is_aside) {
@@ -89,7 +88,6 @@ pub fn next(old: Old, outside: &[Outside]) -> Step {
 }
 
 /// Whether all of it is where it has always been: nothing was moved yet, or all of it is back.
-#[must_use]
 pub fn is_in_place(old: Old, outside: &[Outside]) -> bool {
     old == Old::InPlace && outside.iter().all(|place| place.in_place && !place.is_aside && !place.linked)
 }
@@ -105,7 +103,6 @@ pub enum Back {
 
 /// The next step of undoing the move; `None` if nothing is moved, or if the old directory is already aside and the move
 /// must be finished.
-#[must_use]
 pub fn next_back(old: Old, outside: &[Outside]) -> Option<Back> {
     if old != Old::InPlace {
         return None;
@@ -133,7 +130,6 @@ pub struct Site {
 }
 
 /// Why it cannot be renamed, with the values and the cure.
-#[must_use]
 pub fn refusal(site: &Site) -> Option<String> {
     const BY_HAND: &str = "or clone the node manually";
     let Site { what, place, .. } = site;
@@ -164,7 +160,6 @@ pub struct KeptDirectory {
 }
 
 /// The indexes of the directories to remove. `directories` are sorted by age, oldest first.
-#[must_use]
 pub fn surplus(keep: u32, directories: &[KeptDirectory]) -> Vec<usize> {
     let (mut left, mut surplus) = (usize::try_from(keep).unwrap_or(usize::MAX), Vec::new());
     for has_commits in [true, false] {

@@ -52,8 +52,8 @@ use std::time::Duration;
 use super::plan::{Plan, Replayed, Work};
 pub use super::rewind_failure::RewindError;
 use super::standing::{OwnWal, Reference, Standing, standing};
-use crate::policy::reason_kind::ReasonKind;
 use crate::types::{History, Lsn, Record, Rejoin, SystemId};
+use crate::types::{Reason, ReasonKind};
 
 /// How far the directory has been changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub enum Progress {
 
 impl Progress {
     /// By the plan alone, for a directory that is the one which the plan is about.
-    pub(crate) fn of(work: &Work) -> Progress {
+    pub fn of(work: &Work) -> Progress {
         if work.is_untouched() {
             Progress::Untouched
         } else if work.is_rewind() {
@@ -112,7 +112,7 @@ pub enum Attempt {
     /// Nothing, until there is a primary.
     Wait,
     /// An administrator has to act: the reason, with the cure.
-    Refuse(String),
+    Refuse(Reason),
 }
 
 /// What is known before an attempt.
@@ -130,7 +130,7 @@ pub struct Facts {
 
 impl Facts {
     /// What a plan means with the present primary. `system` reads the instance's system identifier.
-    pub(crate) fn of(
+    pub fn of(
         plan: &Plan,
         progress: Progress,
         primary: Option<&Record>,
@@ -145,10 +145,11 @@ impl Facts {
 }
 
 /// Decides the next attempt by the table above.
-#[must_use]
 pub fn next(facts: &Facts) -> Attempt {
+    let incomplete = |text| Attempt::Refuse(Reason { kind: ReasonKind::Incomplete, text });
+    let other = |text: String| Attempt::Refuse(text.into());
     let refuse = |why: &str| {
-        Attempt::Refuse(format!(
+        incomplete(format!(
             "{why}; clone it with 'pgbaton reinit NODE' or rejoin=clone, or give up with 'pgbaton abandon \
              <data directory>'"
         ))
@@ -157,14 +158,14 @@ pub fn next(facts: &Facts) -> Attempt {
         Progress::Untouched => return Attempt::Replan,
         Progress::Copied => return Attempt::Resume,
         Progress::Missing => {
-            return Attempt::Refuse(
+            return other(
                 "the half rewound directory is missing: mount its volume; if it is gone for good, remove the file \
                  '<data directory>.rejoin'"
                     .to_owned(),
             );
         }
         Progress::Replaced => {
-            return Attempt::Refuse(
+            return other(
                 "another directory has replaced the half rewound one, and is left as it is; to have it started, \
                  run 'pgbaton abandon <data directory>'; if it is the half rewound one and a server was started \
                  in it, move it away first and clone the node"
@@ -177,11 +178,11 @@ pub fn next(facts: &Facts) -> Attempt {
     match (facts.progress, &facts.source, facts.rejoin, &facts.hopeless) {
         (_, Source::Nobody, _, _) => Attempt::Wait,
         (_, Source::Foreign, _, _) => {
-            Attempt::Refuse(format!("{half}, and the primary belongs to another cluster; correct pgdata or datadir"))
+            other(format!("{half}, and the primary belongs to another cluster; correct pgdata or datadir"))
         }
         (Progress::HalfCloned, _, Rejoin::Clone, _) => Attempt::Resume,
-        (Progress::HalfCloned, _, other, _) => refuse(&format!("{half}, and rejoin={}", word(other))),
-        (_, _, Rejoin::None, _) => Attempt::Refuse(format!(
+        (Progress::HalfCloned, _, rejoin, _) => refuse(&format!("{half}, and rejoin={}", word(rejoin))),
+        (_, _, Rejoin::None, _) => incomplete(format!(
             "{half}, and rejoin=none; set rejoin=rewind to finish the rewind, or give up with 'pgbaton abandon \
              <data directory>'"
         )),
@@ -193,14 +194,7 @@ pub fn next(facts: &Facts) -> Attempt {
     }
 }
 
-/// The kind of the reason, if [`next`] refuses.
-pub(crate) fn kind_of_refusal(facts: &Facts) -> ReasonKind {
-    let is_half_made = matches!(facts.progress, Progress::HalfRewound | Progress::HalfCloned);
-    if is_half_made && facts.source != Source::Foreign { ReasonKind::Incomplete } else { ReasonKind::Other }
-}
-
 /// The pause before the next attempt: none after the first failure, then ten seconds more for each, up to two minutes.
-#[must_use]
 pub fn pause_after(failures: u32) -> Duration {
     Duration::from_secs(u64::from(failures.saturating_sub(1)) * 10).min(Duration::from_secs(120))
 }
@@ -216,19 +210,17 @@ fn word(rejoin: Rejoin) -> &'static str {
 /// Whether a rewound instance can never become consistent with this primary. It needs its source's WAL up to `needed`,
 /// its own WAL ends before that, and the primary either forked off before that too or is not the node that it streams
 /// from.
-#[must_use]
 pub fn is_futile(end: Option<Lsn>, needed: &OwnWal, asks_another: bool, primary: &Reference) -> bool {
-    end < needed.end && (asks_another || matches!(standing(needed, primary), Standing::Diverged(_)))
+    end < needed.end && (asks_another || matches!(standing(needed, primary, None), Standing::Diverged(_)))
 }
 
 /// Whether a half rewound directory can be rewound to this primary, given its original WAL and the fork of the first
 /// attempt. A server may have replayed some of a lost source's WAL in it, which another rewind would not undo.
-#[must_use]
 pub fn fitness(own: &OwnWal, fork: Lsn, replayed: Option<&OwnWal>, primary: &Reference) -> Source {
     let later =
         |forked: &str| Source::Unfit(format!("the first attempt was made from {fork}, and the primary {forked}"));
-    let is_common = |replayed: &OwnWal| standing(replayed, primary) == Standing::CanFollow;
-    match standing(own, primary) {
+    let is_common = |replayed: &OwnWal| standing(replayed, primary, None) == Standing::CanFollow;
+    match standing(own, primary, None) {
         Standing::Foreign { .. } => Source::Foreign,
         _ if !replayed.is_none_or(is_common) => {
             Source::Unfit("it has replayed WAL of its first source that the primary does not have".to_owned())
@@ -244,7 +236,6 @@ pub fn fitness(own: &OwnWal, fork: Lsn, replayed: Option<&OwnWal>, primary: &Ref
 
 /// The first segment from `first` on that neither this node nor the source has: recovery would stop there for ever. The
 /// source's WAL is taken to have no gaps.
-#[must_use]
 pub fn first_gap(first: u64, ours: &BTreeSet<u64>, theirs: &BTreeSet<u64>) -> Option<u64> {
     let last = theirs.last().copied()?;
     let from_theirs_on = |number: &u64| !theirs.contains(number);
@@ -317,10 +308,6 @@ pub fn may_be_behind(facts: Attempted, has_archive: impl FnOnce() -> bool) -> bo
     !facts.has_trouble && facts.was_clone && facts.rejoin == Some(Rejoin::Clone) && (facts.was_done || !has_archive())
 }
 
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::rejoin::{error_of_pg_rewind, error_of_query};
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -364,7 +351,7 @@ mod tests {
                     Attempt::Resume => expected == "go on",
                     Attempt::Clone => expected == "clone",
                     Attempt::Wait => expected == "wait",
-                    Attempt::Refuse(why) => why.contains(expected) && why.contains([';', ':']),
+                    Attempt::Refuse(why) => why.text.contains(expected) && why.text.contains([';', ':']),
                 };
                 assert!(matches, "{facts:?} is not '{expected}' but {:?}", next(&facts));
             }

@@ -16,13 +16,13 @@ use super::plan::{CloneStep, Cloning, OldDirectory, Purpose, Work};
 
 /// What becomes of the old data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Disposal {
+pub enum Disposal {
     KeepAside,
     Discard,
 }
 
 /// Applies the table.
-pub(crate) fn disposal(wish: Disposal, work: &Work) -> Disposal {
+pub fn disposal(wish: Disposal, work: &Work) -> Disposal {
     match work {
         Work::Clone(Cloning {
             purpose: Purpose::Requested { .. },
@@ -35,26 +35,26 @@ pub(crate) fn disposal(wish: Disposal, work: &Work) -> Disposal {
 }
 
 /// Whether the clone has begun to keep old data aside.
-pub(crate) fn is_aside(work: &Work) -> bool {
+pub fn is_aside(work: &Work) -> bool {
     let Work::Clone(Cloning { old, step, .. }) = work else { return false };
     *step != CloneStep::Planned && matches!(old, OldDirectory::Instance | OldDirectory::HalfRewound(_))
 }
 
 /// What is found where a removal is to go on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Remains<'a> {
+pub struct Remains<'a> {
     /// Each directory is the one that it was, and a mount point if it was one.
-    pub(crate) are_same_places: bool,
+    pub are_same_places: bool,
     /// The identity of the instance that was given up.
-    pub(crate) given_up: Option<&'a str>,
+    pub given_up: Option<&'a str>,
     /// That of the instance which is there. There is none without `global`, which goes right after `PG_VERSION`.
-    pub(crate) found: Option<&'a str>,
-    pub(crate) has_version: bool,
+    pub found: Option<&'a str>,
+    pub has_version: bool,
 }
 
 /// Whether a removal goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Removal {
+pub enum Removal {
     GoOn,
     /// A volume is not mounted, or a directory was replaced.
     OtherPlace,
@@ -62,7 +62,7 @@ pub(crate) enum Removal {
     OtherInstance,
 }
 
-pub(crate) fn removal(remains: Remains<'_>) -> Removal {
+pub fn removal(remains: Remains<'_>) -> Removal {
     let Remains { are_same_places, given_up, found, has_version } = remains;
     match found {
         _ if !are_same_places => Removal::OtherPlace,

@@ -17,7 +17,7 @@ use crate::types::{Decision, History, LostCommits, Moment, Position, Promotion};
 
 /// What the WAL beyond a fork shows of the transactions of clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tally {
+pub struct Tally {
     /// How many were committed or prepared.
     pub commits: u64,
     /// One of them was no longer running at a later record, was committed after a restart, or is a subscription's.
@@ -26,7 +26,7 @@ pub(crate) struct Tally {
 
 /// What is known of the commits beyond a fork. Whatever could not be read is `false` or `None`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Waiting {
+pub struct Waiting {
     /// The fork is one of the [`covered_forks`].
     pub is_fork_covered: bool,
     /// All settings make a commit wait for a standby.
@@ -34,7 +34,7 @@ pub(crate) struct Waiting {
     pub max_connections: Option<u64>,
 }
 
-pub(crate) fn judge(tally: Tally, waiting: Waiting) -> LostCommits {
+pub fn judge(tally: Tally, waiting: Waiting) -> LostCommits {
     // A connection has at most one commit that waits.
     let may_all_wait =
         !tally.has_one_that_returned && waiting.max_connections.is_some_and(|most| tally.commits <= most);
@@ -49,7 +49,7 @@ pub(crate) fn judge(tally: Tally, waiting: Waiting) -> LostCommits {
 
 /// Where timelines were left without the loss of a synchronous commit. `covered` are the histories of the primaries whose
 /// election obeyed the record. `promotions` are the newest first.
-pub(crate) fn covered_forks(covered: &[History], promotions: &[Promotion], decisions: &[Decision]) -> Vec<Position> {
+pub fn covered_forks(covered: &[History], promotions: &[Promotion], decisions: &[Decision]) -> Vec<Position> {
     let mut forks = Vec::new();
     for history in covered {
         let [.., left, begun] = history.stretches() else { continue };

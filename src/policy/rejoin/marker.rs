@@ -90,7 +90,7 @@ pub enum Stage<M> {
 
 impl<M> Stage<M> {
     /// The same stage with its marker borrowed.
-    pub(crate) fn as_ref(&self) -> Stage<&M> {
+    pub fn as_ref(&self) -> Stage<&M> {
         match self {
             Stage::None => Stage::None,
             Stage::Waiting(marker) => Stage::Waiting(marker),
@@ -141,7 +141,6 @@ pub enum AtStart<M> {
 }
 
 /// Decides the step before a start. The questions about the directory are asked only if needed.
-#[must_use]
 pub fn at_start<M: Copy>(
     stage: Stage<M>,
     is_empty: impl FnOnce() -> bool,
@@ -185,7 +184,6 @@ pub enum AtMonitor<M> {
 }
 
 /// Decides the step of a monitor. Whether a server `runs` and the `change` are asked only if needed.
-#[must_use]
 pub fn at_monitor<M: Copy>(
     stage: Stage<M>,
     probe: bool,
@@ -208,7 +206,6 @@ pub fn at_monitor<M: Copy>(
 
 /// Whether an interrupted rejoin is retried now. An untouched instance does not wait for the end of the pause if there
 /// is no primary: it takes part in the election.
-#[must_use]
 pub fn is_due(pause_is_over: bool, is_untouched: bool, has_primary: bool) -> bool {
     pause_is_over || is_untouched && !has_primary
 }
@@ -216,7 +213,6 @@ pub fn is_due(pause_is_over: bool, is_untouched: bool, has_primary: bool) -> boo
 /// Why a server that was started manually during a rejoin must be stopped; `None` if its directory is untouched. A half
 /// rewound one mixes pages of two timelines. Any other one's data would be disregarded once it is down, as long as the
 /// marker exists.
-#[must_use]
 pub fn started_by_hand(is_untouched: bool, is_half_rewound: bool) -> Option<&'static str> {
     match (is_untouched, is_half_rewound) {
         (true, _) => None,
@@ -276,7 +272,6 @@ pub enum Label {
 
 impl Label {
     /// By the text of the file.
-    #[must_use]
     pub fn of(text: &str) -> Label {
         match text {
             _ if text.contains("pg_rewind") => Label::Rewind,
@@ -328,7 +323,6 @@ pub enum Origin {
 }
 
 /// Decides by the table above.
-#[must_use]
 pub fn origin(traces: &Traces) -> Origin {
     match (traces.label, traces.control) {
         (Label::Rewind, _) | (_, Control::Kept) => Origin::Rewind,
@@ -362,7 +356,6 @@ impl Version {
     pub const LATEST: u64 = 3;
 
     /// The version with this number.
-    #[must_use]
     pub fn of(number: u64) -> Version {
         match number {
             1 => Version::Older,
@@ -373,13 +366,11 @@ impl Version {
     }
 
     /// The number to write: the lowest that expresses the marker.
-    #[must_use]
     pub fn to_write(has_replayed: bool) -> u64 {
         if has_replayed { Version::LATEST } else { 2 }
     }
 
     /// Why a marker of this version must not be used, with the cure.
-    #[must_use]
     pub fn refusal(self) -> Option<String> {
         let Version::Newer(number) = self else { return None };
         let (version, latest) = (number.map_or("unknown".to_owned(), |number| number.to_string()), Version::LATEST);
@@ -388,7 +379,6 @@ impl Version {
 
     /// Whether a rewind may have changed the directory, given what the marker `says` about that. In version 1 a planned clone
     /// may be the replacement for an interrupted rewind.
-    #[must_use]
     pub fn is_touched(self, says: bool, is_planned_rewind: bool) -> bool {
         match self {
             Version::Older => says || !is_planned_rewind,

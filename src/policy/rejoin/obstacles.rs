@@ -19,13 +19,13 @@
 use std::path::Path;
 
 /// From this version on, `pg_rewind` also opens the source's files of length zero (`libpq_queue_fetch_file`).
-pub(crate) const OPENS_EMPTY_FILES: u32 = 15;
+pub const OPENS_EMPTY_FILES: u32 = 15;
 
 /// The longest name in a tar header, which a base backup uses whatever its format (`tarCreateHeader`).
 const LONGEST_IN_TAR: usize = 99;
 
 /// The directories whose contents neither program copies (`excludeDirContents`).
-pub(crate) const NOT_COPIED: [&str; 7] =
+pub const NOT_COPIED: [&str; 7] =
     ["pg_dynshmem", "pg_notify", "pg_replslot", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans"];
 
 /// The directories without whose contents a copy is corrupt.
@@ -38,7 +38,7 @@ const NAMED_DATA: [&str; 6] = ["mappings", "members", "offsets", "pg_control", "
 const IN_WAL: [&str; 2] = ["pg_wal/archive_status", "pg_wal/summaries"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     File,
     Directory,
     /// A directory with contents, and without its owner's permission to write.
@@ -50,23 +50,23 @@ pub(crate) enum Kind {
 
 /// An entry as the system user finds it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Entry<'a> {
+pub struct Entry<'a> {
     /// Its path below the data directory.
-    pub(crate) name: &'a Path,
-    pub(crate) kind: Kind,
-    pub(crate) is_readable: bool,
+    pub name: &'a Path,
+    pub kind: Kind,
+    pub is_readable: bool,
     /// It can be made writable, or be replaced.
-    pub(crate) is_changeable: bool,
+    pub is_changeable: bool,
 }
 
 /// What is wrong with an entry, and the cure.
-pub(crate) type Obstacle = Option<&'static str>;
+pub type Obstacle = Option<&'static str>;
 
 const LINKED_DATA: &str = "is a link in the place of data, which is not followed; use a tablespace, or move it back";
 const UNREADABLE: &str = "is not readable for the system user; allow that, or move it elsewhere";
 
 /// For a rewind of this node.
-pub(crate) fn to_rewind(entry: &Entry<'_>) -> Obstacle {
+pub fn to_rewind(entry: &Entry<'_>) -> Obstacle {
     match entry.kind {
         _ if !entry.is_readable => {
             Some("cannot be kept aside: the system user may not read it; allow that, or move it elsewhere")
@@ -82,7 +82,7 @@ pub(crate) fn to_rewind(entry: &Entry<'_>) -> Obstacle {
 }
 
 /// For a rewind from this node. The server follows links, so an entry is a link only if that has failed.
-pub(crate) fn to_rewind_from(entry: &Entry<'_>, major: u32) -> Obstacle {
+pub fn to_rewind_from(entry: &Entry<'_>, major: u32) -> Obstacle {
     match entry.kind {
         Kind::Link => Some("is a link that leads in a circle, or where the system user may not look; remove it"),
         Kind::Directory | Kind::ReadOnlyDirectory => (!entry.is_readable).then_some(UNREADABLE),
@@ -98,7 +98,7 @@ pub(crate) fn to_rewind_from(entry: &Entry<'_>, major: u32) -> Obstacle {
 }
 
 /// For a clone from this node.
-pub(crate) fn to_clone_from(entry: &Entry<'_>) -> Obstacle {
+pub fn to_clone_from(entry: &Entry<'_>) -> Obstacle {
     let in_tablespace = entry.name.strip_prefix("pg_tblspc").ok().and_then(|rest| rest.iter().nth(1));
     let is_beside_tablespace = in_tablespace.is_some_and(|name| !name.to_string_lossy().starts_with("PG_"));
     match entry.kind {
@@ -113,17 +113,17 @@ pub(crate) fn to_clone_from(entry: &Entry<'_>) -> Obstacle {
 }
 
 /// Whether a path below the data directory is one of these directories, or in one.
-pub(crate) fn is_in(name: &Path, directories: &[&str]) -> bool {
+pub fn is_in(name: &Path, directories: &[&str]) -> bool {
     directories.iter().any(|directory| name.starts_with(directory))
 }
 
 /// Whether `pg_rewind` removes this even if the source has it (`decide_file_action`).
-pub(crate) fn is_always_removed(name: &Path) -> bool {
+pub fn is_always_removed(name: &Path) -> bool {
     name.to_string_lossy().contains("/pgsql_tmp") || name.parent().is_some_and(|parent| is_in(parent, &NOT_COPIED))
 }
 
 /// Whether this is a directory with data, or a database or relation in one.
-pub(crate) fn holds_data(name: &Path) -> bool {
+pub fn holds_data(name: &Path) -> bool {
     let last = name.file_name().unwrap_or_default().to_string_lossy();
     let is_named = NAMED_DATA.contains(&&*last) || last.starts_with("PG_");
     is_in(name, &WITH_DATA) && (name.iter().count() == 1 || is_named || is_numbered(&last))

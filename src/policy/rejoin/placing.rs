@@ -46,7 +46,6 @@ pub enum Next {
 }
 
 /// The next step. The data directory is the last place: it is an instance when all others are whole.
-#[must_use]
 pub fn next(is_whole: bool, places: &[Place]) -> Next {
     if let Some(place) = places.iter().find(|place| place.is_unmounted) {
         return Next::Refuse(format!("{} was a mount point and is none now; mount its volume", place.path));
@@ -79,7 +78,6 @@ fn in_the_way(place: &Place, entry: &str) -> String {
 }
 
 /// Why a tablespace that is new to this node cannot be created at the location that it has on the primary.
-#[must_use]
 pub fn refusal_of_new(oid: &str, site: &NewSite) -> Option<String> {
     let NewSite { place, parent, .. } = site;
     let why = match site {

@@ -19,56 +19,56 @@ use crate::types::{History, Lsn, Record, Timeline};
 
 /// A rejoin that is pending, running, or done and not yet confirmed by the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Plan {
-    pub(crate) work: Work,
+pub struct Plan {
+    pub work: Work,
     /// The reason for the rejoin, for people.
-    pub(crate) why: String,
+    pub why: String,
     /// This node.
-    pub(crate) node: String,
-    pub(crate) allowance: Allowance,
-    pub(crate) failures: Failures,
-    pub(crate) earlier: Earlier,
+    pub node: String,
+    pub allowance: Allowance,
+    pub failures: Failures,
+    pub earlier: Earlier,
     /// The node's own configuration is in the directory, so the worker does not put the kept one back.
-    pub(crate) has_own_files: bool,
+    pub has_own_files: bool,
     /// The identity of the directory that this was planned for. It is filled in when the marker is written.
-    pub(crate) planned_for: Option<String>,
+    pub planned_for: Option<String>,
     /// Only the worker that was started with this ticket may act.
-    pub(crate) ticket: u64,
+    pub ticket: u64,
     /// The kept directories that were in use when that worker was started.
-    pub(crate) worked_in: Vec<PathBuf>,
+    pub worked_in: Vec<PathBuf>,
 }
 
 /// What the parameters allow the worker, as of its start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Allowance {
+pub struct Allowance {
     /// To clone an instance that cannot be rewound.
-    pub(crate) may_clone: bool,
+    pub may_clone: bool,
     /// How many directories are kept aside at most.
-    pub(crate) keep: u32,
+    pub keep: u32,
 }
 
 /// The attempts that have failed or were refused.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Failures {
-    pub(crate) count: u32,
+pub struct Failures {
+    pub count: u32,
     /// The reason of the last one, for people.
-    pub(crate) last: Option<String>,
+    pub last: Option<String>,
     /// Why no rewind to the plan's primary can succeed.
-    pub(crate) hopeless: Option<Hopeless>,
+    pub hopeless: Option<Hopeless>,
 }
 
 /// What is left of the rejoins that this one follows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Earlier {
+pub struct Earlier {
     /// The kept directory with the data of the original instance.
-    pub(crate) kept: Option<PathBuf>,
+    pub kept: Option<PathBuf>,
     /// A rejoin that was done, and whose server has not answered since.
-    pub(crate) done: Option<Box<Plan>>,
+    pub done: Option<Box<Plan>>,
 }
 
 /// What is to be done, and how far it has got.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Work {
+pub enum Work {
     /// The directory is empty, and there is no primary to clone from.
     AwaitPrimary,
     Rewind(Rewinding),
@@ -77,27 +77,27 @@ pub(crate) enum Work {
 
 /// The primary that the instance is to follow.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Primary {
-    pub(crate) node: String,
-    pub(crate) timeline: Timeline,
+pub struct Primary {
+    pub node: String,
+    pub timeline: Timeline,
     /// Its system identifier, which the first release did not note.
-    pub(crate) system: Option<String>,
+    pub system: Option<String>,
     /// Its address, unless `primary_conninfo` decides.
-    pub(crate) host: Option<String>,
+    pub host: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rewinding {
-    pub(crate) primary: Primary,
-    pub(crate) step: RewindStep,
+pub struct Rewinding {
+    pub primary: Primary,
+    pub step: RewindStep,
     /// Clients have taken all connections of the primary that `pg_rewind` could use.
-    pub(crate) lacks_connection: bool,
+    pub lacks_connection: bool,
 }
 
 /// `kept` is the directory with the instance's own WAL and files. There is none if `pg_rewind` had nothing to do at
 /// first, and the rewind was reopened afterwards.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum RewindStep {
+pub enum RewindStep {
     Planned,
     /// The WAL is copied, and a crash recovery may have run. It is still the same instance.
     WalSaved,
@@ -120,26 +120,26 @@ pub(crate) enum RewindStep {
 
 /// What is known of a directory that a rewind may have changed. The first release noted none of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Rewound {
+pub struct Rewound {
     /// The identity of the directory.
-    pub(crate) identity: Option<String>,
-    pub(crate) first: Option<FirstFork>,
-    pub(crate) replayed: Replayed,
+    pub identity: Option<String>,
+    pub first: Option<FirstFork>,
+    pub replayed: Replayed,
 }
 
 /// Where the instance was first rewound. Any later source is judged by this.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FirstFork {
+pub struct FirstFork {
     /// The instance's history before the rewind.
-    pub(crate) own: History,
-    pub(crate) fork: Lsn,
+    pub own: History,
+    pub fork: Lsn,
     /// Where the recovery of the rewound instance begins.
-    pub(crate) redo: Option<Lsn>,
+    pub redo: Option<Lsn>,
 }
 
 /// The WAL of the first source that a server has replayed since the rewind. Another rewind would not undo it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Replayed {
+pub enum Replayed {
     #[default]
     Nothing,
     UpTo {
@@ -151,17 +151,17 @@ pub(crate) enum Replayed {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Cloning {
-    pub(crate) primary: Primary,
-    pub(crate) purpose: Purpose,
-    pub(crate) old: OldDirectory,
-    pub(crate) step: CloneStep,
-    pub(crate) copy: CopyNotes,
+pub struct Cloning {
+    pub primary: Primary,
+    pub purpose: Purpose,
+    pub old: OldDirectory,
+    pub step: CloneStep,
+    pub copy: CopyNotes,
 }
 
 /// Why an instance is cloned.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// It is empty, or has diverged and cannot be rewound.
     Repair,
     /// It is too far behind. The primary has all of its data, so its kept directory is the first to be removed.
@@ -172,7 +172,7 @@ pub(crate) enum Purpose {
 
 /// What the data directory was when the clone was planned.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum OldDirectory {
+pub enum OldDirectory {
     /// An instance that could be started.
     Instance,
     /// Half rewound; or nothing is known of it, because the first release planned the clone.
@@ -185,7 +185,7 @@ pub(crate) enum OldDirectory {
 
 /// `kept` is the new name of the old directory; there is none if that was empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CloneStep {
+pub enum CloneStep {
     Planned,
     /// The name is on record before the first rename.
     MovingAside {
@@ -205,32 +205,32 @@ pub(crate) enum CloneStep {
 
 /// What the worker has noted about its copy. The agent reports the percentage, and hands the rest on as it is stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CopyNotes {
-    pub(crate) percent: Option<u8>,
-    pub(crate) staging: String,
-    pub(crate) outside: String,
-    pub(crate) filled: String,
+pub struct CopyNotes {
+    pub percent: Option<u8>,
+    pub staging: String,
+    pub outside: String,
+    pub filled: String,
 }
 
 impl Primary {
-    pub(crate) fn of(record: &Record, host: Option<String>) -> Primary {
+    pub fn of(record: &Record, host: Option<String>) -> Primary {
         let (node, timeline) = (record.primary.to_string(), record.history.last().timeline);
         Primary { node, timeline, system: Some(record.system.to_string()), host }
     }
 
     /// Whether this is the same node on the same timeline. After another promotion it has another history.
-    pub(crate) fn is(&self, record: &Record) -> bool {
+    pub fn is(&self, record: &Record) -> bool {
         self.node == record.primary.as_str() && self.timeline == record.history.last().timeline
     }
 }
 
 impl Work {
-    pub(crate) fn rewind(primary: Primary) -> Work {
+    pub fn rewind(primary: Primary) -> Work {
         Work::Rewind(Rewinding { primary, step: RewindStep::Planned, lacks_connection: false })
     }
 
     /// The clone that repairs this trouble.
-    pub(crate) fn clone_for(trouble: &Trouble, primary: Primary) -> Work {
+    pub fn clone_for(trouble: &Trouble, primary: Primary) -> Work {
         match trouble {
             Trouble::Empty => Work::clone_of(OldDirectory::Empty, Purpose::Repair, primary),
             Trouble::TooFarBehind { .. } => Work::clone_of(OldDirectory::Instance, Purpose::CatchUp, primary),
@@ -240,31 +240,31 @@ impl Work {
         }
     }
 
-    pub(crate) fn clone_of(old: OldDirectory, purpose: Purpose, primary: Primary) -> Work {
+    pub fn clone_of(old: OldDirectory, purpose: Purpose, primary: Primary) -> Work {
         Work::Clone(Cloning { primary, purpose, old, step: CloneStep::Planned, copy: CopyNotes::default() })
     }
 
-    pub(crate) fn primary(&self) -> Option<&Primary> {
+    pub fn primary(&self) -> Option<&Primary> {
         match self {
             Work::AwaitPrimary => None,
             Work::Rewind(Rewinding { primary, .. }) | Work::Clone(Cloning { primary, .. }) => Some(primary),
         }
     }
 
-    pub(crate) fn is_rewind(&self) -> bool {
+    pub fn is_rewind(&self) -> bool {
         matches!(self, Work::Rewind(_))
     }
 
-    pub(crate) fn is_requested(&self) -> bool {
+    pub fn is_requested(&self) -> bool {
         matches!(self, Work::Clone(Cloning { purpose: Purpose::Requested { .. }, .. }))
     }
 
-    pub(crate) fn is_to_catch_up(&self) -> bool {
+    pub fn is_to_catch_up(&self) -> bool {
         matches!(self, Work::Clone(Cloning { purpose: Purpose::CatchUp, .. }))
     }
 
     /// Whether the directory is still the instance that it was when this was planned. An empty one is no instance.
-    pub(crate) fn is_untouched(&self) -> bool {
+    pub fn is_untouched(&self) -> bool {
         matches!(
             self,
             Work::Rewind(Rewinding { step: RewindStep::Planned | RewindStep::WalSaved, .. })
@@ -273,7 +273,7 @@ impl Work {
     }
 
     /// Whether the directory is an instance again.
-    pub(crate) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         matches!(
             self,
             Work::Rewind(Rewinding { step: RewindStep::FoundNothingToDo | RewindStep::Done { .. }, .. })
@@ -282,23 +282,23 @@ impl Work {
     }
 
     /// Whether this is a clone that has yet to check its source and space, or to move the old directory aside.
-    pub(crate) fn is_clone_before_copy(&self) -> bool {
+    pub fn is_clone_before_copy(&self) -> bool {
         matches!(self, Work::Clone(Cloning { step: CloneStep::Planned | CloneStep::MovingAside { .. }, .. }))
     }
 
     /// Whether this is a clone whose copy is complete and not yet in place.
-    pub(crate) fn is_copied(&self) -> bool {
+    pub fn is_copied(&self) -> bool {
         matches!(self, Work::Clone(Cloning { step: CloneStep::Copied { .. }, .. }))
     }
 
     /// Whether an instance in the data directory can only be an administrator's.
-    pub(crate) fn expects_empty_directory(&self) -> bool {
+    pub fn expects_empty_directory(&self) -> bool {
         matches!(self, Work::AwaitPrimary | Work::Clone(Cloning { old: OldDirectory::Empty, .. }))
     }
 
     /// Whether the data directory must still be the one that a rewind has worked on. A clone that replaces the rewind
     /// needs that only until it moves it aside, and only if it is known to exist.
-    pub(crate) fn expects_rewound_directory(&self) -> bool {
+    pub fn expects_rewound_directory(&self) -> bool {
         match self {
             Work::AwaitPrimary => false,
             Work::Rewind(_) => !self.is_untouched(),
@@ -309,7 +309,7 @@ impl Work {
     }
 
     /// What is known of the changes of a rewind, if there may be any.
-    pub(crate) fn rewound(&self) -> Option<&Rewound> {
+    pub fn rewound(&self) -> Option<&Rewound> {
         match self {
             Work::AwaitPrimary => None,
             Work::Rewind(rewind) => match &rewind.step {
@@ -326,7 +326,7 @@ impl Work {
     }
 
     /// The directory that this rewind or clone has kept aside.
-    pub(crate) fn kept(&self) -> Option<&Path> {
+    pub fn kept(&self) -> Option<&Path> {
         match self {
             Work::AwaitPrimary => None,
             Work::Rewind(rewind) => match &rewind.step {
@@ -344,7 +344,7 @@ impl Work {
 }
 
 impl Plan {
-    pub(crate) fn new(work: Work, why: String, node: String, allowance: Allowance) -> Plan {
+    pub fn new(work: Work, why: String, node: String, allowance: Allowance) -> Plan {
         Plan {
             work,
             why,
@@ -361,12 +361,12 @@ impl Plan {
 
     /// The earlier rejoin that produced the directory, as long as this one has changed nothing: its server needs WAL
     /// that it may never get.
-    pub(crate) fn done_before(&self) -> Option<&Plan> {
+    pub fn done_before(&self) -> Option<&Plan> {
         if self.work.is_untouched() { self.earlier.done.as_deref() } else { None }
     }
 
     /// The rejoin that counts again if the next one is dropped.
-    pub(crate) fn done_for_next(&self) -> Option<Box<Plan>> {
+    pub fn done_for_next(&self) -> Option<Box<Plan>> {
         if !self.work.is_done() {
             return self.earlier.done.clone();
         }
@@ -376,14 +376,14 @@ impl Plan {
     }
 
     /// Why a rewind to this primary cannot succeed, if an attempt with the same one has found that.
-    pub(crate) fn hopeless_with(&self, primary: &Record) -> Option<&Hopeless> {
+    pub fn hopeless_with(&self, primary: &Record) -> Option<&Hopeless> {
         let is_same = self.work.primary().is_some_and(|planned| planned.is(primary));
         if is_same { self.failures.hopeless.as_ref() } else { None }
     }
 
     /// This new plan in the place of an old one that is done or has changed nothing. The data that the old one protects
     /// stays protected.
-    pub(crate) fn in_place_of(mut self, old: &Plan) -> Plan {
+    pub fn in_place_of(mut self, old: &Plan) -> Plan {
         // The older directory has the original instance's data; the newer one may hold only a half rewound one.
         let kept = old.earlier.kept.as_deref().or(old.work.kept());
         self.earlier = Earlier { kept: kept.map(Path::to_owned), done: old.done_for_next() };
@@ -393,7 +393,7 @@ impl Plan {
 
     /// This new plan as a further attempt after an old one that has changed nothing. The pause keeps growing, and what
     /// was found about this primary is not found again.
-    pub(crate) fn retrying(mut self, old: &Plan, primary: &Record) -> Plan {
+    pub fn retrying(mut self, old: &Plan, primary: &Record) -> Plan {
         self.failures = Failures { hopeless: old.hopeless_with(primary).cloned(), ..old.failures.clone() };
         // The WAL was saved before a crash recovery that may have written to it, so it must not be saved again.
         let has_saved_wal = matches!(old.work, Work::Rewind(Rewinding { step: RewindStep::WalSaved, .. }));
@@ -404,7 +404,7 @@ impl Plan {
     }
 
     /// The plan for another attempt at work that has begun.
-    pub(crate) fn resumed(mut self, allowance: Allowance) -> Plan {
+    pub fn resumed(mut self, allowance: Allowance) -> Plan {
         self.allowance = allowance;
         // The worker finds out anew.
         self.failures.hopeless = None;
@@ -416,7 +416,7 @@ impl Plan {
     }
 
     /// The same work from another primary.
-    pub(crate) fn with_primary(mut self, new: Primary) -> Plan {
+    pub fn with_primary(mut self, new: Primary) -> Plan {
         if let Work::Rewind(Rewinding { primary, .. }) | Work::Clone(Cloning { primary, .. }) = &mut self.work {
             *primary = new;
         }
@@ -424,7 +424,7 @@ impl Plan {
     }
 
     /// A clone in the place of a rewind that cannot be finished. The rewind's kept directory stays.
-    pub(crate) fn clone_instead(mut self) -> Plan {
+    pub fn clone_instead(mut self) -> Plan {
         let Work::Rewind(rewind) = &self.work else { return self };
         if let Some(kept) = self.work.kept() {
             self.earlier.kept = Some(kept.to_owned());
@@ -438,7 +438,7 @@ impl Plan {
     }
 
     /// Interrupted work, taken over as the clone that an administrator has asked for. Its failures are counted anew.
-    pub(crate) fn requested(self, standby: Option<String>) -> Plan {
+    pub fn requested(self, standby: Option<String>) -> Plan {
         let mut plan = self.clone_instead();
         if let Work::Clone(clone) = &mut plan.work {
             clone.purpose = Purpose::Requested { standby };
@@ -450,7 +450,7 @@ impl Plan {
 
     /// A rewind that was done, and has to be repeated because its source is lost. `replayed` is how far a server has got
     /// in that source's WAL, if one has run since.
-    pub(crate) fn reopened(mut self, replayed: Option<(History, Lsn)>) -> Plan {
+    pub fn reopened(mut self, replayed: Option<(History, Lsn)>) -> Plan {
         let kept = self.work.kept().map(Path::to_owned);
         let mut rewound = self.work.rewound().cloned().unwrap_or_default();
         if let Some((history, end)) = replayed {
@@ -464,7 +464,7 @@ impl Plan {
     }
 
     /// The plan after the agent has refused an attempt. That counts as a failure, so the pause grows.
-    pub(crate) fn refused(mut self, why: &str) -> Plan {
+    pub fn refused(mut self, why: &str) -> Plan {
         self.failures.count = self.failures.count.saturating_add(1);
         self.failures.last = Some(why.to_owned());
         self

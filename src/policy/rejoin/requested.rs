@@ -37,9 +37,6 @@ pub struct Facts<'a> {
 }
 
 /// The primary that the copy is to follow.
-///
-/// # Errors
-/// The refusal, with the cure.
 pub fn permit(facts: Facts<'_>) -> Result<&Record, String> {
     if facts.is_primary {
         return Err("it is a primary; switch over first".to_owned());
@@ -69,10 +66,6 @@ pub fn permit(facts: Facts<'_>) -> Result<&Record, String> {
         _ => Ok(primary),
     }
 }
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use crate::compat::rejoin::{is_cured_by_clone, is_unfinished};
 
 #[cfg(test)]
 mod tests {

@@ -35,14 +35,12 @@ impl From<String> for RewindError {
 
 impl RewindError {
     /// The reason, for the log and the marker.
-    #[must_use]
     pub fn reason(&self) -> &str {
         let (RewindError::Temporary(reason) | RewindError::Permanent(reason) | RewindError::ByHand(reason)) = self;
         reason
     }
 
     /// Whether the instance is cloned instead.
-    #[must_use]
     pub fn leads_to_clone(&self, may_clone: bool) -> bool {
         match self {
             RewindError::Temporary(_) => false,
@@ -95,7 +93,7 @@ impl Complaint {
 
 /// A run of `pg_rewind` that has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PgRewindFailure {
+pub struct PgRewindFailure {
     complaint: Complaint,
     /// For people.
     reason: String,
@@ -103,7 +101,7 @@ pub(crate) struct PgRewindFailure {
 
 impl PgRewindFailure {
     /// By the program's exit status and standard error.
-    pub(crate) fn parse(status: &str, stderr: &str) -> PgRewindFailure {
+    pub fn parse(status: &str, stderr: &str) -> PgRewindFailure {
         let errors = stderr.lines().filter(|line| line.contains("error:") || line.contains("fatal:"));
         let errors: Vec<_> = errors.map(str::trim).collect();
         let words = if errors.is_empty() { stderr.trim().to_owned() } else { errors.join("; ") };
@@ -112,7 +110,7 @@ impl PgRewindFailure {
     }
 
     /// Decides by the table above. `has_archive` runs a program, and is asked only when WAL is missing.
-    pub(crate) fn judge(self, has_archive: impl FnOnce() -> bool) -> RewindError {
+    pub fn judge(self, has_archive: impl FnOnce() -> bool) -> RewindError {
         let PgRewindFailure { complaint, reason } = self;
         match complaint {
             Complaint::Privileges => RewindError::ByHand(format!(
@@ -150,7 +148,7 @@ impl QueryFailure {
 }
 
 /// Judges the error of a query on the source. A role that may only replicate can still clone.
-pub(crate) fn judge_query(why: String) -> RewindError {
+pub fn judge_query(why: String) -> RewindError {
     match QueryFailure::parse(&why) {
         QueryFailure::RoleRefused => {
             RewindError::ByHand(format!("{why}; for what a rewind needs, see RIGHTS in pgbaton-rejoin(7)"))
@@ -163,7 +161,7 @@ pub(crate) fn judge_query(why: String) -> RewindError {
 }
 
 /// The error of a search for the last common checkpoint in the WAL of `node`, the instance's own.
-pub(crate) fn of_search_for_checkpoint(error: RewindError, node: &str) -> RewindError {
+pub fn of_search_for_checkpoint(error: RewindError, node: &str) -> RewindError {
     match error {
         RewindError::Permanent(why) => {
             let rest = format!("; run 'pgbaton reinit {node}' ({why})");
@@ -175,7 +173,7 @@ pub(crate) fn of_search_for_checkpoint(error: RewindError, node: &str) -> Rewind
 
 /// A permanent failure. It prints as the reason that the marker stores.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Hopeless {
+pub enum Hopeless {
     /// The instance's WAL since the last common checkpoint is gone. The `rest` of the reason has the cure.
     LacksOwnWal {
         rest: String,
@@ -186,7 +184,7 @@ pub(crate) enum Hopeless {
 impl Hopeless {
     const LACKS_OWN_WAL: &str = "its WAL since the last common checkpoint is gone";
 
-    pub(crate) fn parse(reason: &str) -> Hopeless {
+    pub fn parse(reason: &str) -> Hopeless {
         match reason.strip_prefix(Hopeless::LACKS_OWN_WAL) {
             Some(rest) => Hopeless::LacksOwnWal { rest: rest.to_owned() },
             None => Hopeless::Other(reason.to_owned()),

@@ -8,10 +8,10 @@ use super::speed::Speed;
 use super::standing::Trouble;
 use crate::policy::condition::{BEING_CLONED, Condition};
 use crate::policy::instance_state::Activity;
-use crate::policy::reason_kind::ReasonKind;
+use crate::types::ReasonKind;
 
 /// The state of an instance with this plan.
-pub(crate) fn activity_of(plan: &Plan) -> Activity {
+pub fn activity_of(plan: &Plan) -> Activity {
     let keeps_failing = plan.failures.count > 1;
     match &plan.work {
         Work::AwaitPrimary => Activity::WaitingToClone,
@@ -27,7 +27,7 @@ pub(crate) fn activity_of(plan: &Plan) -> Activity {
 }
 
 /// That state, with the reason why the instance is degraded.
-pub(crate) fn condition_of(plan: &Plan) -> Condition {
+pub fn condition_of(plan: &Plan) -> Condition {
     let activity = activity_of(plan);
     let failure = plan.failures.last.as_deref().unwrap_or("see the system log");
     let gets_on = matches!(activity, Activity::Rewinding | Activity::Cloning(_));
@@ -42,7 +42,7 @@ pub(crate) fn condition_of(plan: &Plan) -> Condition {
 }
 
 /// The same while a worker may copy. Its speed is the reason then.
-pub(crate) fn condition_with(plan: &Plan, speed: Option<Speed>) -> Condition {
+pub fn condition_with(plan: &Plan, speed: Option<Speed>) -> Condition {
     match (activity_of(plan), speed) {
         (cloning @ Activity::Cloning(_), Some(speed)) => Condition::degraded_standby(cloning, speed.to_string()),
         _ => condition_of(plan),
@@ -50,7 +50,7 @@ pub(crate) fn condition_with(plan: &Plan, speed: Option<Speed>) -> Condition {
 }
 
 /// The state of an instance that cannot follow and is not repaired.
-pub(crate) fn activity_in(trouble: &Trouble) -> Activity {
+pub fn activity_in(trouble: &Trouble) -> Activity {
     match trouble {
         Trouble::Diverged(divergence, _) => Activity::DivergedAt(divergence.fork),
         Trouble::Wrote(timeline) => Activity::DivergedOnTimeline(*timeline),
@@ -61,7 +61,7 @@ pub(crate) fn activity_in(trouble: &Trouble) -> Activity {
 }
 
 /// The kind of the reason why such an instance does not start.
-pub(crate) fn kind_of(trouble: &Trouble) -> ReasonKind {
+pub fn kind_of(trouble: &Trouble) -> ReasonKind {
     match trouble {
         Trouble::Diverged(..) | Trouble::Wrote(_) => ReasonKind::Diverged,
         Trouble::TooFarBehind { .. } => ReasonKind::TooFarBehind,
@@ -71,7 +71,7 @@ pub(crate) fn kind_of(trouble: &Trouble) -> ReasonKind {
 }
 
 /// The kind of the reason for this work. Only an instance that has diverged is rewound, or cloned as a repair.
-pub(crate) fn kind_of_work(work: &Work) -> ReasonKind {
+pub fn kind_of_work(work: &Work) -> ReasonKind {
     let clone = match work {
         Work::AwaitPrimary => return ReasonKind::Incomplete,
         Work::Rewind(_) => return ReasonKind::Diverged,
@@ -86,7 +86,7 @@ pub(crate) fn kind_of_work(work: &Work) -> ReasonKind {
 }
 
 /// The work as a verb, for the log.
-pub(crate) fn doing(work: &Work) -> &'static str {
+pub fn doing(work: &Work) -> &'static str {
     match work {
         Work::Rewind(_) => "rewinding",
         Work::AwaitPrimary | Work::Clone(_) => "cloning",

@@ -13,44 +13,44 @@ const SHORTEST: Duration = Duration::from_millis(500);
 
 /// How far a copy is, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Copied {
-    pub(crate) done: u64,
+pub struct Copied {
+    pub done: u64,
     /// An estimate; 0 if there is none.
-    pub(crate) total: u64,
+    pub total: u64,
 }
 
 impl Copied {
     /// Reads a line of `pg_basebackup --progress`: `12345/67890 kB (18%), 0/1 tablespace`.
-    pub(crate) fn in_line(line: &str) -> Option<Copied> {
+    pub fn in_line(line: &str) -> Option<Copied> {
         let (done, total) = line.split_once(" kB (")?.0.split_once('/')?;
         let bytes = |kilobytes: &str| kilobytes.trim().parse::<u64>().ok()?.checked_mul(1024);
         Some(Copied { done: bytes(done)?, total: bytes(total)? })
     }
 
     /// For a program that tells nothing, by the size of its files. It is unfinished even if they exceed the estimate.
-    pub(crate) fn so_far(done: u64, estimate: u64) -> Copied {
+    pub fn so_far(done: u64, estimate: u64) -> Copied {
         Copied { done, total: if done < estimate { estimate } else { 0 } }
     }
 
-    pub(crate) fn percent(self) -> Option<u8> {
+    pub fn percent(self) -> Option<u8> {
         u8::try_from(self.done.saturating_mul(100).checked_div(self.total)?.min(100)).ok()
     }
 }
 
 /// The beginning of a measurement.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Meter {
+pub struct Meter {
     since: Duration,
     done: u64,
 }
 
 impl Meter {
     /// `now` is by any clock that is never set, and `done` are the bytes at that time.
-    pub(crate) fn begin(now: Duration, done: u64) -> Meter {
+    pub fn begin(now: Duration, done: u64) -> Meter {
         Meter { since: now, done }
     }
 
-    pub(crate) fn speed(self, now: Duration, copied: Copied) -> Speed {
+    pub fn speed(self, now: Duration, copied: Copied) -> Speed {
         let time = now.saturating_sub(self.since);
         if time < SHORTEST {
             return Speed { copied, rate: 0 };
@@ -62,10 +62,10 @@ impl Meter {
 
 /// Prints like `1.2 GB of 10 GB (12%) at 45 MB/s, 3 min left`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Speed {
-    pub(crate) copied: Copied,
+pub struct Speed {
+    pub copied: Copied,
     /// Bytes per second; 0 while that is not known.
-    pub(crate) rate: u64,
+    pub rate: u64,
 }
 
 impl fmt::Display for Speed {

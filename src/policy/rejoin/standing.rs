@@ -41,9 +41,6 @@ use std::fmt;
 
 use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 
-/// Older nodes look for these words in the reason of a failed start; see `compat/older_nodes.rs`.
-pub(super) const HAS_DIVERGED: &str = "it has diverged";
-
 /// The WAL of the local instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnWal {
@@ -101,21 +98,16 @@ impl fmt::Display for Divergence {
         let bytes = end.bytes_beyond(*fork);
         write!(
             f,
-            "{HAS_DIVERGED}: the primary's timeline forked off at {fork}, and this instance went on to {end} on timeline {timeline}, {bytes} bytes further"
+            "it has diverged: the primary's timeline forked off at {fork}, and this instance went on to {end} on timeline {timeline}, {bytes} bytes further"
         )
     }
 }
 
 /// Compares the instance's WAL with the primary's history. If the end of its WAL is unknown and matters, says so.
-#[must_use]
-pub fn standing(own: &OwnWal, reference: &Reference) -> Standing {
-    standing_with(own, reference, None)
-}
-
-/// The same when an administrator was seen to promote this instance manually. While it is on that timeline, a timeline
+///
+/// `by_hand` is a timeline that an administrator was seen to begin on this instance. While it is on that one, a timeline
 /// of the primary with the same number and fork is a different one, unless it is known to come from the same promotion.
-#[must_use]
-pub fn standing_with(own: &OwnWal, reference: &Reference, by_hand: Option<Stretch>) -> Standing {
+pub fn standing(own: &OwnWal, reference: &Reference, by_hand: Option<Stretch>) -> Standing {
     if own.system != reference.system {
         return Standing::Foreign { ours: own.system, theirs: reference.system };
     }
@@ -180,7 +172,7 @@ impl fmt::Display for Trouble {
             Trouble::Diverged(divergence, _) => divergence.fmt(f),
             Trouble::Wrote(timeline) => write!(
                 f,
-                "{HAS_DIVERGED}: it was started without standby.signal, and accepted writes on another node's \
+                "it has diverged: it was started without standby.signal, and accepted writes on another node's \
                  timeline {timeline}, which a rewind cannot undo"
             ),
             Trouble::TooFarBehind { end, oldest } => {
@@ -206,7 +198,6 @@ pub enum Remedy {
 }
 
 /// Chooses the remedy that the parameter allows.
-#[must_use]
 pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
     const REWIND: &str =
         "set rejoin=rewind to have it kept aside and rewound by pg_rewind, or clone it with 'pgbaton reinit NODE'";
@@ -237,7 +228,6 @@ pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
 
 /// Whether a stopped instance waits for a primary to clone from while there is none. Any other instance is started or
 /// refused as it is.
-#[must_use]
 pub fn waits_for_primary(is_empty: bool, rejoin: Rejoin) -> bool {
     is_empty && rejoin == Rejoin::Clone
 }
@@ -256,7 +246,6 @@ pub enum Prospect {
 }
 
 /// What the node has to expect. `candidates` are the other nodes that may be promoted by their scores.
-#[must_use]
 pub fn prospect(is_empty: bool, has_primary: bool, candidates: usize) -> Prospect {
     match (is_empty, has_primary, candidates) {
         (false, _, _) => Prospect::Filled,
@@ -268,7 +257,6 @@ pub fn prospect(is_empty: bool, has_primary: bool, candidates: usize) -> Prospec
 
 impl Reference {
     /// What an instance is compared with, for this primary.
-    #[must_use]
     pub fn of(primary: &crate::types::Record) -> Self {
         Reference { system: primary.system, history: primary.history.clone() }
     }
@@ -276,7 +264,6 @@ impl Reference {
 
 /// Finds the trouble, if any. `wrote_on` is the instance's timeline if it wrote on it without the cluster; `rewindable`
 /// comes from its control file.
-#[must_use]
 pub fn diagnose(standing: Standing, wrote_on: Option<Timeline>, rewindable: Result<(), String>) -> Option<Trouble> {
     match (standing, wrote_on) {
         (Standing::Foreign { ours, theirs }, _) => Some(Trouble::Foreign { ours, theirs }),
@@ -287,13 +274,11 @@ pub fn diagnose(standing: Standing, wrote_on: Option<Timeline>, rewindable: Resu
 }
 
 /// The trouble of an instance whose WAL goes up to `end`, if the primary no longer has what comes next.
-#[must_use]
 pub fn too_far_behind(end: Lsn, oldest: Option<Lsn>) -> Option<Trouble> {
     oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest })
 }
 
 /// The trouble, updated with the reason why an earlier attempt found that a rewind cannot work.
-#[must_use]
 pub fn after_attempt(trouble: &Trouble, hopeless: Option<String>) -> Trouble {
     match (trouble, hopeless) {
         (Trouble::Diverged(at, Ok(())), Some(why)) => Trouble::Diverged(*at, Err(why)),
@@ -302,7 +287,6 @@ pub fn after_attempt(trouble: &Trouble, hopeless: Option<String>) -> Trouble {
 }
 
 /// Whether another clone is useless. `was_cloned`: it was cloned for being too far behind, and not seen streaming since.
-#[must_use]
 pub fn was_cloned_in_vain(trouble: &Trouble, was_cloned: bool) -> bool {
     was_cloned && matches!(trouble, Trouble::TooFarBehind { .. })
 }
@@ -338,7 +322,7 @@ mod tests {
             ("1@0/0 2@0/500#a", Some(0x600), "1@0/0 2@0/500#b 3@0/700#c", "diverged at 0/500, hidden"),
             ("3@0/0", Some(0x600), "1@0/0 2@0/400", "diverged at 0/0, hidden"),
         ] {
-            let found = match standing(&own(history, end), &reference(primary)) {
+            let found = match standing(&own(history, end), &reference(primary), None) {
                 Standing::CanFollow => "can follow".to_owned(),
                 Standing::NeedsEnd => "needs its end".to_owned(),
                 Standing::Foreign { .. } => "foreign".to_owned(),
@@ -352,7 +336,7 @@ mod tests {
     fn another_cluster_is_recognised_before_anything_else() {
         let foreign = OwnWal { system: SystemId(8), ..own("1@0/0", None) };
         let expected = Standing::Foreign { ours: SystemId(8), theirs: SystemId(7) };
-        assert_eq!(standing(&foreign, &reference("1@0/0")), expected);
+        assert_eq!(standing(&foreign, &reference("1@0/0"), None), expected);
     }
 
     fn diverged(hidden: bool, rewindable: bool) -> Trouble {
@@ -430,7 +414,7 @@ mod tests {
                 system: SystemId(7),
                 history: format!("1@0/0 2@{}", Lsn(fork)).parse().unwrap(),
             };
-            let follows = standing(&own("1@0/0", Some(end)), &reference) == Standing::CanFollow;
+            let follows = standing(&own("1@0/0", Some(end)), &reference, None) == Standing::CanFollow;
             prop_assert_eq!(follows, end <= fork);
         }
     }
@@ -451,7 +435,7 @@ mod tests {
         ] {
             let own = OwnWal { system: SystemId(1), history: history(own), end: Some(Lsn(0x60)) };
             let reference = Reference { system: SystemId(1), history: history(theirs) };
-            assert_eq!(standing_with(&own, &reference, Some(history(made).last())), expected, "{own:?} {theirs}");
+            assert_eq!(standing(&own, &reference, Some(history(made).last())), expected, "{own:?} {theirs}");
         }
     }
 

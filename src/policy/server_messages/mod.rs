@@ -15,13 +15,13 @@ mod known;
 use crate::secret_names::HIDDEN;
 
 /// What stands for a message of which nothing may be shown.
-pub(crate) fn or_hidden(shown: Option<&str>) -> &str {
+pub fn or_hidden(shown: Option<&str>) -> &str {
     shown.unwrap_or(HIDDEN)
 }
 
 /// What a line of the log begins with, after its prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Label {
+pub enum Label {
     /// That of a new message.
     Level(&'static str),
     Detail,
@@ -44,11 +44,11 @@ const FURTHER_LINES: [(&str, Label); 6] = [
 
 /// One message, in any of the log's formats.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Message {
+pub struct Message {
     /// In English.
-    pub(crate) level: &'static str,
-    pub(crate) text: String,
-    pub(crate) details: Vec<(Label, String)>,
+    pub level: &'static str,
+    pub text: String,
+    pub details: Vec<(Label, String)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,14 +108,14 @@ impl Wording {
 
 /// The labels and messages that are known, in English and in the server's language.
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub struct Known {
     labels: Vec<(String, Label)>,
     wordings: Vec<Wording>,
 }
 
 impl Known {
     /// `translations` are all of the server's formats, each in English and as it logs them.
-    pub(crate) fn new(translations: &[(String, String)]) -> Self {
+    pub fn new(translations: &[(String, String)]) -> Self {
         let lists = [
             (known::OF_SERVER, Subject::Server),
             (known::OF_STORAGE, Subject::Storage),
@@ -144,7 +144,7 @@ impl Known {
     }
 
     /// A line's prefix, label and text. Only the first label counts, since a statement may quote others.
-    pub(crate) fn labelled<'a>(&self, line: &'a str) -> Option<(&'a str, Label, &'a str)> {
+    pub fn labelled<'a>(&self, line: &'a str) -> Option<(&'a str, Label, &'a str)> {
         let found = self.labels.iter().filter_map(|(words, label)| Some((line.find(words)?, words.len(), *label)));
         let (at, length, label) = found.min_by_key(|(at, ..)| *at)?;
         let prefix = &line[..at];
@@ -153,7 +153,7 @@ impl Known {
     }
 
     /// The English name of a level, as `csvlog` and `jsonlog` have it.
-    pub(crate) fn level(&self, name: &str) -> Option<&'static str> {
+    pub fn level(&self, name: &str) -> Option<&'static str> {
         match self.labelled(&format!("{name}:  ")) {
             Some(("", Label::Level(level), _)) => Some(level),
             _ => None,
@@ -161,7 +161,7 @@ impl Known {
     }
 
     /// The text of a message with its details, or `None` if nothing of it may be shown.
-    pub(crate) fn shown(&self, message: &Message) -> Option<String> {
+    pub fn shown(&self, message: &Message) -> Option<String> {
         let text = first_line(&message.text);
         let is_own = |text: &str| self.wording_of(text).is_some_and(|it| it.subject != Subject::Client);
         if message.level != "PANIC" {
@@ -190,7 +190,7 @@ impl Known {
 }
 
 /// Whether a line without a label may be shown.
-pub(crate) fn is_of_known_program(line: &str) -> bool {
+pub fn is_of_known_program(line: &str) -> bool {
     known::PROGRAMS.iter().any(|name| line.starts_with(name))
 }
 

@@ -12,7 +12,7 @@
 use crate::types::hba::{Clients, Rule, lists};
 
 /// From where the role is admitted, unless the administrator names networks.
-pub(crate) const OWN_NETWORKS: &str = "samenet";
+pub const OWN_NETWORKS: &str = "samenet";
 /// The databases of the role's rules, by which a second run knows them.
 const OWN_DATABASES: [&str; 3] = ["replication", "replication,postgres", "all,replication"];
 const DATABASES: [&str; 2] = ["postgres", "replication"];
@@ -20,33 +20,33 @@ const KINDS: [&str; 5] = ["host", "hostssl", "hostnossl", "hostgssenc", "hostnog
 
 /// A rule that the server has.
 #[derive(Clone, Debug)]
-pub(crate) struct Existing {
-    pub(crate) rule: Rule,
-    pub(crate) demands_certificate: bool,
+pub struct Existing {
+    pub rule: Rule,
+    pub demands_certificate: bool,
 }
 
 /// Who is to be admitted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Request<'a> {
-    pub(crate) role: &'a str,
+pub struct Request<'a> {
+    pub role: &'a str,
     /// As `pg_hba.conf` takes them.
-    pub(crate) networks: &'a [String],
+    pub networks: &'a [String],
     /// This node's name and addresses, which stand for those of all nodes.
-    pub(crate) host: &'a [String],
-    pub(crate) has_tls: bool,
+    pub host: &'a [String],
+    pub has_tls: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Admission {
+pub struct Admission {
     /// For the top of the file.
-    pub(crate) lines: String,
+    pub lines: String,
     /// The line of a rule that rejects the nodes' network, and now comes after the role's.
-    pub(crate) overridden: Option<usize>,
+    pub overridden: Option<usize>,
     /// The line of a rule whose demand for a client certificate is repeated.
-    pub(crate) certificate: Option<usize>,
+    pub certificate: Option<usize>,
 }
 
-pub(crate) fn admit(existing: &[Existing], request: &Request<'_>) -> Admission {
+pub fn admit(existing: &[Existing], request: &Request<'_>) -> Admission {
     let Request { role, host, has_tls, .. } = *request;
     let is_own = |rule: &Rule| rule.users == [role] && OWN_DATABASES.contains(&rule.databases.join(",").as_str());
     let is_reached = |rule: &Rule| rule.kind != "local" && rule.kind != if has_tls { "hostnossl" } else { "hostssl" };
@@ -90,12 +90,12 @@ fn lines<'a>(request: &Request<'_>, rejects: impl Iterator<Item = &'a Rule>, dem
 }
 
 /// How the lines begin that an earlier run may have written.
-pub(crate) fn own_beginnings(role: &str) -> Vec<String> {
+pub fn own_beginnings(role: &str) -> Vec<String> {
     KINDS.iter().flat_map(|kind| OWN_DATABASES.map(|databases| format!("{kind} {databases} {role} "))).collect()
 }
 
 /// The lines that let other machines in once the server listens to them, except those for this role alone.
-pub(crate) fn open_lines(existing: &[Existing], role: &str) -> Vec<usize> {
+pub fn open_lines(existing: &[Existing], role: &str) -> Vec<usize> {
     let rules = existing.iter().map(|it| &it.rule);
     rules.filter(|rule| admits_other_machines(rule) && rule.users != [role]).map(|rule| rule.line).collect()
 }

@@ -16,18 +16,18 @@ use crate::types::SyncMode;
 
 /// What the commits of the first server wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Waiting {
-    pub(crate) standbys: usize,
+pub struct Waiting {
+    pub standbys: usize,
     /// Whether they also wait while too few standbys stream.
-    pub(crate) is_strict: bool,
+    pub is_strict: bool,
     /// Whether the nodes cannot confirm them without a receiver that is no node, such as one in another place.
-    pub(crate) needs_outsider: bool,
+    pub needs_outsider: bool,
 }
 
 impl Waiting {
     /// From the number in `synchronous_standby_names`, and the shared configuration of a Patroni that has written it.
     /// In its synchronous mode Patroni lowers that number while standbys are away.
-    pub(crate) fn of(in_setting: usize, patroni: &Value) -> Self {
+    pub fn of(in_setting: usize, patroni: &Value) -> Self {
         if !is_set(&patroni["synchronous_mode"]) {
             return Waiting { standbys: in_setting, is_strict: in_setting > 0, needs_outsider: false };
         }
@@ -44,20 +44,20 @@ impl Waiting {
 
 /// The parameters `sync` and `sync_standbys`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Commits {
-    pub(crate) mode: SyncMode,
-    pub(crate) standbys: usize,
+pub struct Commits {
+    pub mode: SyncMode,
+    pub standbys: usize,
 }
 
 /// Why the agent, which counts only nodes, would weaken the commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Weakening {
+pub enum Weakening {
     TooFewNodes,
     Outsider,
 }
 
 /// `standbys` is how many the cluster will have.
-pub(crate) fn choose(asked: Option<SyncMode>, before: Waiting, standbys: usize) -> Result<Commits, Weakening> {
+pub fn choose(asked: Option<SyncMode>, before: Waiting, standbys: usize) -> Result<Commits, Weakening> {
     let mode = match asked {
         Some(mode) => mode,
         None if before.is_strict && before.standbys > standbys => return Err(Weakening::TooFewNodes),

@@ -7,17 +7,17 @@ use crate::types::{Conninfo, ConninfoError, NodeName, SlotName, quoted};
 
 /// A setting that the cluster depends on.
 #[derive(Debug)]
-pub(crate) struct Need {
-    pub(crate) name: &'static str,
-    pub(crate) value: &'static str,
-    pub(crate) takes_restart: bool,
+pub struct Need {
+    pub name: &'static str,
+    pub value: &'static str,
+    pub takes_restart: bool,
     /// Given the value in the setting's base unit.
     is_met_by: fn(&str) -> bool,
 }
 
-pub(crate) const SLOT_BOUND: &str = "max_slot_wal_keep_size";
+pub const SLOT_BOUND: &str = "max_slot_wal_keep_size";
 
-pub(crate) const NEEDS: [Need; 8] = [
+pub const NEEDS: [Need; 8] = [
     // The virtual address does not exist yet when the server starts.
     at_start("listen_addresses", "*", listening::is_everywhere),
     at_start("wal_level", "replica", |it| it != "minimal"),
@@ -42,19 +42,19 @@ fn is_within(text: &str, least: i64, most: i64) -> bool {
 }
 
 /// The needs that these values do not meet. A missing value counts as PostgreSQL's default.
-pub(crate) fn unmet(values: &Pairs) -> Vec<&'static Need> {
+pub fn unmet(values: &Pairs) -> Vec<&'static Need> {
     NEEDS.iter().filter(|need| !(need.is_met_by)(values.get(need.name).map_or("", String::as_str))).collect()
 }
 
 /// A node's certificate, its key and the authority, in the directory that `node prepare` puts them into.
-pub(crate) const TLS_FILES: [&str; 3] = ["server.crt", "server.key", "root.crt"];
+pub const TLS_FILES: [&str; 3] = ["server.crt", "server.key", "root.crt"];
 
 /// The certificate and the key that a node makes for itself, in the same directory.
-pub(crate) const SELF_SIGNED: [&str; 2] = ["self-signed.crt", "self-signed.key"];
+pub const SELF_SIGNED: [&str; 2] = ["self-signed.crt", "self-signed.key"];
 
 /// What a node demands of a connection to another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Encryption {
+pub enum Encryption {
     Optional,
     /// With any certificate. Channel binding proves that the server knows the password.
     Required,
@@ -68,12 +68,12 @@ pub(crate) enum Encryption {
 impl Encryption {
     /// The ways to try where no `primary_conninfo` tells. A server that wants no certificate may reject one.
     /// Without a `directory`, nothing weaker than `otherwise` is tried: an impostor would just offer no TLS.
-    pub(crate) fn candidates(directory: Option<&str>, otherwise: Self) -> Vec<Self> {
+    pub fn candidates(directory: Option<&str>, otherwise: Self) -> Vec<Self> {
         let Some(directory) = directory else { return vec![otherwise] };
         [false, true].map(|is_mutual| Encryption::Verified { directory: directory.to_owned(), is_mutual }).to_vec()
     }
 
-    pub(crate) fn added_to(&self, conninfo: &Conninfo) -> Conninfo {
+    pub fn added_to(&self, conninfo: &Conninfo) -> Conninfo {
         match self {
             Encryption::Optional => conninfo.clone(),
             Encryption::Required => conninfo.with("sslmode", "require").with("channel_binding", "require"),
@@ -87,17 +87,17 @@ impl Encryption {
 }
 
 /// Whether a standby with this `primary_conninfo` makes sure of the server before it proves its password.
-pub(crate) fn authenticates_server(conninfo: &Conninfo) -> bool {
+pub fn authenticates_server(conninfo: &Conninfo) -> bool {
     conninfo.get("channel_binding") == Some("require")
         || matches!(conninfo.get("sslmode"), Some("verify-ca" | "verify-full"))
 }
 
 /// What a client needs beside a list of hosts: nobody tells it that its host is lost.
-pub(crate) const FOR_SEVERAL_HOSTS: &str = "connect_timeout=2 keepalives_idle=1 keepalives_interval=1 \
+pub const FOR_SEVERAL_HOSTS: &str = "connect_timeout=2 keepalives_idle=1 keepalives_interval=1 \
     tcp_user_timeout=5000 target_session_attrs=read-write";
 
 /// docs/setup.md gives the reason for each keyword. `dbname` is for failover slots.
-pub(crate) fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Result<Conninfo, ConninfoError> {
+pub fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Result<Conninfo, ConninfoError> {
     format!(
         "host={host} port={port} user={role} dbname=postgres application_name={node} tcp_user_timeout=10000 \
          keepalives_idle=5 keepalives_interval=1"
@@ -107,7 +107,7 @@ pub(crate) fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Re
 
 /// Whether a line of a configuration file may hold a password or a key. A command takes them in any form, and so may
 /// the setting of an unknown extension.
-pub(crate) fn has_secrets(file: &[u8]) -> bool {
+pub fn has_secrets(file: &[u8]) -> bool {
     const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
     let text = String::from_utf8_lossy(file).to_lowercase();
     let settings = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.starts_with("log_line_"));
@@ -129,15 +129,15 @@ fn passes_secret(command: &str) -> bool {
     })
 }
 
-pub(crate) fn setting_line(name: &str, value: &str) -> String {
+pub fn setting_line(name: &str, value: &str) -> String {
     format!("{name} = {}\n", quoted(value))
 }
 
 /// Includes the shared settings once more, at the end of `postgresql.conf`.
-pub(crate) const INCLUDE_SHARED: &str = "include_if_exists = 'conf.d/pgbaton_settings.conf'";
+pub const INCLUDE_SHARED: &str = "include_if_exists = 'conf.d/pgbaton_settings.conf'";
 
 /// The same for all of pgbaton's files. The administrator's others in `conf.d` keep their place.
-pub(crate) fn last_includes() -> String {
+pub fn last_includes() -> String {
     format!(
         "include_if_exists = 'conf.d/pgbaton.conf'\ninclude_if_exists = 'conf.d/pgbaton_node.conf'\n{INCLUDE_SHARED}\n"
     )
@@ -145,7 +145,7 @@ pub(crate) fn last_includes() -> String {
 
 /// Whether no line of `postgresql.conf` can override the shared settings. Patroni's first includes the former file, and
 /// with it `conf.d`.
-pub(crate) fn reads_shared_settings_last(file: &[u8]) -> bool {
+pub fn reads_shared_settings_last(file: &[u8]) -> bool {
     let text = String::from_utf8_lossy(file);
     let last = text.lines().map(str::trim).rfind(|line| !line.is_empty() && !line.starts_with('#')).unwrap_or_default();
     let included = last.split('\'').nth(1).filter(|_| last.starts_with("include")).unwrap_or_default();
@@ -153,23 +153,23 @@ pub(crate) fn reads_shared_settings_last(file: &[u8]) -> bool {
 }
 
 /// Whether Patroni has written this `postgresql.conf`.
-pub(crate) fn is_patronis(file: &[u8]) -> bool {
+pub fn is_patronis(file: &[u8]) -> bool {
     String::from_utf8_lossy(file).lines().take(3).any(|line| line.contains("overwritten by Patroni"))
 }
 
 /// The slot that retains a new copy's WAL until its node streams. The agent would drop one with its own prefix, since
 /// the node is not in the cluster yet.
-pub(crate) fn joining_slot(node: &NodeName) -> String {
+pub fn joining_slot(node: &NodeName) -> String {
     SlotName::of(node).as_str().replacen("pgbaton_", "joining_", 1)
 }
 
 /// The same while the copy is being made, so that an unfinished one does not pass for finished.
-pub(crate) fn copying_slot(node: &NodeName) -> String {
+pub fn copying_slot(node: &NodeName) -> String {
     joining_slot(node).replacen("joining_", "copying_", 1)
 }
 
 /// The lines of a file that begin with none of these texts. The file may be in any encoding.
-pub(crate) fn without_lines(file: &[u8], beginnings: &[impl AsRef<str>]) -> Vec<u8> {
+pub fn without_lines(file: &[u8], beginnings: &[impl AsRef<str>]) -> Vec<u8> {
     let stays = |line: &&[u8]| !beginnings.iter().any(|it| line.trim_ascii_start().starts_with(it.as_ref().as_bytes()));
     let mut rest = file.split_inclusive(|byte| *byte == b'\n').filter(stays).collect::<Vec<_>>().concat();
     if rest.last().is_some_and(|byte| *byte != b'\n') {

@@ -3,19 +3,19 @@
 use crate::types::NodeName;
 
 /// See "Corosync" in docs/setup.md.
-pub(crate) const TOKEN: u32 = 1000;
+pub const TOKEN: u32 = 1000;
 
 /// Kronosnet numbers its links from 0 to 7.
-pub(crate) const MOST_FURTHER_LINKS: usize = 7;
+pub const MOST_FURTHER_LINKS: usize = 7;
 
 /// The transport for one link by unicast, given the output of `corosync -v`. Corosync 2, as in SLES 15, would take
 /// `knet` for multicast.
-pub(crate) fn transport(version: &str) -> &'static str {
+pub fn transport(version: &str) -> &'static str {
     if version.contains("version '2.") { "udpu" } else { "knet" }
 }
 
 /// What `pcs cluster setup` would write.
-pub(crate) fn new(cluster: &str, transport: &str, nodes: &[(NodeName, Vec<String>)]) -> String {
+pub fn new(cluster: &str, transport: &str, nodes: &[(NodeName, Vec<String>)]) -> String {
     let empty = format!(
         "totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: {transport}\n    token: {TOKEN}\n    \
          crypto_cipher: aes256\n    crypto_hash: sha256\n}}\nnodelist {{\n}}\n\
@@ -25,17 +25,17 @@ pub(crate) fn new(cluster: &str, transport: &str, nodes: &[(NodeName, Vec<String
 }
 
 /// Where Corosync looks for its key by default, and where pcs and crmsh put it on every node.
-pub(crate) const KEY: &str = "/etc/corosync/authkey";
+pub const KEY: &str = "/etc/corosync/authkey";
 
 /// Whether a node needs the same [`KEY`] as the others to be a member.
-pub(crate) fn uses_key(file: &str) -> bool {
+pub fn uses_key(file: &str) -> bool {
     let set = |name: &str| file.lines().find_map(|line| value(line, name));
     let authenticates = set("crypto_hash").map_or(set("secauth") == Some("on"), |hash| hash != "none");
     authenticates && set("key").is_none() && set("keyfile").is_none_or(|path| path == KEY)
 }
 
 /// Whether its addresses are all that a new node needs, as with unicast.
-pub(crate) fn is_plain(file: &str) -> bool {
+pub fn is_plain(file: &str) -> bool {
     !file.lines().any(|line| value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu"))
 }
 
@@ -45,39 +45,39 @@ fn link_numbers(file: &str) -> Vec<usize> {
 }
 
 /// The other nodes' addresses on all links.
-pub(crate) fn addresses_without(file: &str, nodes: &[NodeName]) -> Vec<String> {
+pub fn addresses_without(file: &str, nodes: &[NodeName]) -> Vec<String> {
     let others = nodes.iter().fold(file.to_owned(), |text, node| without(&text, node));
     let of_line = |line| (0..=MOST_FURTHER_LINKS).find_map(|number| value(line, &format!("ring{number}_addr")));
     others.lines().filter_map(of_line).map(str::to_owned).collect()
 }
 
-pub(crate) fn further_links(file: &str) -> usize {
+pub fn further_links(file: &str) -> usize {
     link_numbers(file).len()
 }
 
-pub(crate) fn name(file: &str) -> &str {
+pub fn name(file: &str) -> &str {
     file.lines().find_map(|line| value(line, "cluster_name")).unwrap_or_default()
 }
 
-pub(crate) fn nodes(file: &str) -> Vec<NodeName> {
+pub fn nodes(file: &str) -> Vec<NodeName> {
     parts(file).iter().filter_map(|part| node_of(part)?.parse().ok()).collect()
 }
 
 /// Corosync's default from version 3.1 on, where it is not set.
-pub(crate) fn token(file: &str) -> u32 {
+pub fn token(file: &str) -> u32 {
     find(file, "token").and_then(|token| token.parse().ok()).unwrap_or(3000)
 }
 
-pub(crate) fn has_tie_breaker(file: &str) -> bool {
+pub fn has_tie_breaker(file: &str) -> bool {
     file.lines().any(breaks_ties)
 }
 
-pub(crate) fn has_device(file: &str) -> bool {
+pub fn has_device(file: &str) -> bool {
     file.lines().any(|line| opens(line, "device"))
 }
 
 /// With a quorum device on this host, which gives its vote to exactly one half of a split.
-pub(crate) fn with_device(file: &str, host: &NodeName) -> String {
+pub fn with_device(file: &str, host: &NodeName) -> String {
     let device = format!(
         "    device {{\n        model: net\n        votes: 1\n        net {{\n            host: {host}\n            \
          algorithm: ffsplit\n        }}\n    }}"
@@ -85,7 +85,7 @@ pub(crate) fn with_device(file: &str, host: &NodeName) -> String {
     with_in_quorum(file, &device)
 }
 
-pub(crate) fn with_tie_breaker(file: &str) -> String {
+pub fn with_tie_breaker(file: &str) -> String {
     if has_tie_breaker(file) { file.to_owned() } else { with_in_quorum(file, "    auto_tie_breaker: 1") }
 }
 
@@ -101,7 +101,7 @@ fn with_in_quorum(file: &str, addition: &str) -> String {
 }
 
 /// The node comes last, with the next id, and these addresses on the further links.
-pub(crate) fn with(file: &str, node: &NodeName, links: &[String]) -> String {
+pub fn with(file: &str, node: &NodeName, links: &[String]) -> String {
     let numbers =
         Some(link_numbers(file)).filter(|it| !it.is_empty()).unwrap_or_else(|| (1..=MOST_FURTHER_LINKS).collect());
     let links = numbers.iter().zip(links).map(|(number, host)| format!("        ring{number}_addr: {host}\n"));
@@ -117,7 +117,7 @@ pub(crate) fn with(file: &str, node: &NodeName, links: &[String]) -> String {
     joined(&parts)
 }
 
-pub(crate) fn without(file: &str, node: &NodeName) -> String {
+pub fn without(file: &str, node: &NodeName) -> String {
     joined(&parts_without(file, node))
 }
 

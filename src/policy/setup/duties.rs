@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::types::{NodeName, is_true};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub enum Fate {
     TakenOver,
     ClearedAway,
     /// It ends, unless the administrator sees to it.
@@ -13,29 +13,29 @@ pub(crate) enum Fate {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Duty {
-    pub(crate) fate: Fate,
+pub struct Duty {
+    pub fate: Fate,
     /// With the cure, if it is left.
-    pub(crate) text: String,
+    pub text: String,
 }
 
 impl Duty {
-    pub(crate) fn taken_over(text: impl Into<String>) -> Self {
+    pub fn taken_over(text: impl Into<String>) -> Self {
         Duty { fate: Fate::TakenOver, text: text.into() }
     }
 
-    pub(crate) fn left(text: impl Into<String>) -> Self {
+    pub fn left(text: impl Into<String>) -> Self {
         Duty { fate: Fate::Left, text: text.into() }
     }
 }
 
 /// Patroni's configuration on one node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Patroni {
+pub struct Patroni {
     /// Its own file.
-    pub(crate) local: Value,
+    pub local: Value,
     /// What its cluster shares.
-    pub(crate) shared: Value,
+    pub shared: Value,
 }
 
 /// What Patroni does by a key of its section `postgresql`, and what does that here.
@@ -74,20 +74,20 @@ impl Patroni {
     }
 
     /// Patroni writes it only on standbys, also if it stands among the parameters.
-    pub(crate) fn restore_command(&self) -> Option<&str> {
+    pub fn restore_command(&self) -> Option<&str> {
         let parameters = [&self.local, &self.shared].map(|it| &it["postgresql"]["parameters"]);
         let mut places = [self.postgresql("recovery_conf")].into_iter().chain(parameters);
         places.find_map(|it| it["restore_command"].as_str()).filter(|command| !command.is_empty())
     }
 
     /// Whether Patroni copies this logical slot to its standbys, and advances it there.
-    pub(crate) fn copies(&self, logical_slot: &str) -> bool {
+    pub fn copies(&self, logical_slot: &str) -> bool {
         ["slots", "permanent_replication_slots", "permanent_slots"]
             .iter()
             .any(|key| is_set(&self.shared[key][logical_slot]))
     }
 
-    pub(crate) fn duties(&self, node: &NodeName) -> Vec<Duty> {
+    pub fn duties(&self, node: &NodeName) -> Vec<Duty> {
         let mut duties =
             vec![Duty::taken_over("Patroni's settings stay in effect, until pgbaton settings overrides them")];
         if self.restore_command().is_some() {
@@ -138,19 +138,19 @@ fn of_tag(name: &str, value: &Value, node: &NodeName) -> Option<Duty> {
 
 /// A replication slot that serves no standby of this cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct OtherSlot {
-    pub(crate) name: String,
-    pub(crate) is_logical: bool,
-    pub(crate) is_active: bool,
+pub struct OtherSlot {
+    pub name: String,
+    pub is_logical: bool,
+    pub is_active: bool,
 }
 
 impl OtherSlot {
     /// Nobody would advance such a copy. It would hold back `VACUUM`, and offer consumed changes again.
-    pub(crate) fn is_frozen_copy(&self, patroni: Option<&Patroni>) -> bool {
+    pub fn is_frozen_copy(&self, patroni: Option<&Patroni>) -> bool {
         self.is_logical && !self.is_active && patroni.is_some_and(|it| it.copies(&self.name))
     }
 
-    pub(crate) fn duty(&self, is_standby: bool, patroni: Option<&Patroni>) -> Duty {
+    pub fn duty(&self, is_standby: bool, patroni: Option<&Patroni>) -> Duty {
         let name = &self.name;
         if is_standby && self.is_frozen_copy(patroni) {
             let text = format!("Patroni's copy of the logical slot {name} is dropped, since nobody would advance it");
@@ -165,7 +165,7 @@ impl OtherSlot {
 }
 
 /// The lines of a unit that limit or place the server's processes.
-pub(crate) fn limits_in(unit: &str) -> Vec<&str> {
+pub fn limits_in(unit: &str) -> Vec<&str> {
     const KINDS: [&str; 8] = ["Limit", "Nice", "CPU", "Memory", "IOScheduling", "IOWeight", "NUMA", "AllowedCPUs"];
     unit.lines().map(str::trim).filter(|line| KINDS.iter().any(|kind| line.starts_with(kind))).collect()
 }

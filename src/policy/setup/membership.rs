@@ -19,7 +19,7 @@ use crate::policy::site::facts::follows_other_site;
 use crate::types::NodeName;
 
 /// What holds for adding and removing alike.
-pub(crate) fn permit_change(overview: &Overview, findings: &Findings, nodes: &[NodeName]) -> Result<(), String> {
+pub fn permit_change(overview: &Overview, findings: &Findings, nodes: &[NodeName]) -> Result<(), String> {
     if !follows_other_site(overview) && overview.leader().is_none_or(|primary| overview.is_silent(&primary.name)) {
         return Err("no single primary answers; see pgbaton status".to_owned());
     }
@@ -33,7 +33,7 @@ pub(crate) fn permit_change(overview: &Overview, findings: &Findings, nodes: &[N
 }
 
 /// A removal has Corosync read its configuration again, which takes back the votes of `corosync-quorumtool -v`.
-pub(crate) fn permit_last_node(overview: &Overview, nodes: &[NodeName], has_silent_device: bool) -> Result<(), String> {
+pub fn permit_last_node(overview: &Overview, nodes: &[NodeName], has_silent_device: bool) -> Result<(), String> {
     let staying = overview.status.members.iter().filter(|it| !it.is_remote && !nodes.contains(&it.name));
     if has_silent_device && staying.count() == 1 {
         return Err(
@@ -46,7 +46,7 @@ pub(crate) fn permit_last_node(overview: &Overview, nodes: &[NodeName], has_sile
 }
 
 /// Returns the warnings. `spare_votes` is how many votes the partition can lose, if Corosync tells.
-pub(crate) fn permit_removal(
+pub fn permit_removal(
     overview: &Overview,
     findings: &Findings,
     nodes: &[NodeName],

@@ -1,10 +1,10 @@
 //! What `create` and `node` decide: the configuration of a new server, SBD's timeouts, and whether nodes may come or go.
 
-pub(crate) mod admission;
-pub(crate) mod commits;
-pub(crate) mod configuration;
-pub(crate) mod corosync;
-pub(crate) mod duties;
-pub(crate) mod membership;
-pub(crate) mod patroni;
-pub(crate) mod sbd;
+pub mod admission;
+pub mod commits;
+pub mod configuration;
+pub mod corosync;
+pub mod duties;
+pub mod membership;
+pub mod patroni;
+pub mod sbd;

@@ -10,7 +10,7 @@ use serde::de::IgnoredAny;
 
 /// What Patroni's dynamic configuration says of the slots that are not its members'.
 #[derive(Debug, Deserialize)]
-pub(crate) struct OtherSlots {
+pub struct OtherSlots {
     #[serde(alias = "permanent_replication_slots", alias = "permanent_slots")]
     slots: Option<BTreeMap<String, IgnoredAny>>,
     ignore_slots: Option<Vec<Pattern>>,
@@ -32,7 +32,7 @@ enum Kind {
 }
 
 impl OtherSlots {
-    pub(crate) fn may_include(&self, physical_slot: &str) -> bool {
+    pub fn may_include(&self, physical_slot: &str) -> bool {
         let matches = |pattern: &Pattern| {
             pattern.kind != Some(Kind::Logical) && pattern.name.as_ref().is_none_or(|name| name == physical_slot)
         };

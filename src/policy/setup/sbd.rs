@@ -6,16 +6,16 @@ use std::time::Duration;
 use crate::types::{NodeName, joined, span};
 
 /// How the ids of the fence devices begin that write to the disks.
-pub(crate) const SBD_DEVICES: &str = "sbd_";
+pub const SBD_DEVICES: &str = "sbd_";
 /// The longest random delay before two nodes fence each other, in seconds.
-pub(crate) const RACE_DELAY: u64 = 10;
+pub const RACE_DELAY: u64 = 10;
 /// Above the 30 s of a quorum device's `sync_timeout`. With less, SBD distrusts the quorum.
 const BESIDE_QUORUM_DEVICE: u64 = 35;
 /// SBD's own default.
 const WATCHDOG: u64 = if cfg!(target_arch = "s390x") { 15 } else { 5 };
 /// Without disks, SBD goes on feeding the watchdog for so long after a loss of quorum: until Pacemaker's last report of
 /// health is that old (sbd-inquisitor.c).
-pub(crate) const LAST_REPORT: u64 = 4;
+pub const LAST_REPORT: u64 = 4;
 /// By how much a node that is cut off may learn of it later than the others.
 const MARGIN: u64 = 5;
 /// Pacemaker's default for `stonith-timeout`.
@@ -25,19 +25,19 @@ const LONGEST_START_DELAY: u64 = 80;
 
 /// What a cluster is fenced and kept quorate with.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Means {
-    pub(crate) nodes: usize,
+pub struct Means {
+    pub nodes: usize,
     /// Corosync's `token`, in milliseconds.
-    pub(crate) token: u32,
-    pub(crate) sbd: Option<Mode>,
+    pub token: u32,
+    pub sbd: Option<Mode>,
     /// The administrator's choice, in seconds.
-    pub(crate) watchdog: Option<u64>,
-    pub(crate) has_fence_agent: bool,
-    pub(crate) has_quorum_device: bool,
+    pub watchdog: Option<u64>,
+    pub has_fence_agent: bool,
+    pub has_quorum_device: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub enum Mode {
     /// A node resets itself when it loses quorum.
     Watchdog,
     /// It does so when it reads a message there, or has lost both them and the cluster.
@@ -46,34 +46,34 @@ pub(crate) enum Mode {
 
 /// In seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Timeouts {
-    pub(crate) watchdog: u64,
+pub struct Timeouts {
+    pub watchdog: u64,
     /// Until a node counts as reset: `msgwait` with disks, else `stonith-watchdog-timeout`.
-    pub(crate) wait: u64,
+    pub wait: u64,
     /// `stonith-timeout`
-    pub(crate) fencing: u64,
+    pub fencing: u64,
     /// `SBD_DELAY_START`. A node that is back before its fencing has ended would be taken for dead while it runs.
-    pub(crate) start_delay: u64,
+    pub start_delay: u64,
 }
 
 /// The least `stonith-watchdog-timeout` for a watchdog of so many seconds.
-pub(crate) fn wait_without_disks(watchdog: u64) -> u64 {
+pub fn wait_without_disks(watchdog: u64) -> u64 {
     (2 * watchdog).max(LAST_REPORT + watchdog + MARGIN)
 }
 
 impl Means {
     /// Two nodes that are cut apart both keep quorum, and would fence each other at once.
-    pub(crate) fn races(self) -> bool {
+    pub fn races(self) -> bool {
         self.nodes == 2 && !self.has_quorum_device
     }
 
     /// pcs demands it of an even number of such nodes, and cannot set it while they run. Corosync ignores it for an odd
     /// number, so setting it from the start is what lets nodes come and go.
-    pub(crate) fn needs_tie_breaker(self) -> bool {
+    pub fn needs_tie_breaker(self) -> bool {
         self.sbd == Some(Mode::Watchdog) && !self.has_quorum_device
     }
 
-    pub(crate) fn permit(self) -> Result<(), &'static str> {
+    pub fn permit(self) -> Result<(), &'static str> {
         if self.sbd == Some(Mode::Watchdog) && self.races() {
             return Err(
                 "two nodes that are cut apart cannot tell which must reset itself, so a watchdog alone does not \
@@ -98,7 +98,7 @@ impl Means {
         if self.races() { RACE_DELAY } else { 0 }
     }
 
-    pub(crate) fn timeouts(self) -> Timeouts {
+    pub fn timeouts(self) -> Timeouts {
         let watchdog = self.watchdog.unwrap_or(if self.has_quorum_device { BESIDE_QUORUM_DEVICE } else { WATCHDOG });
         let wait = if self.sbd == Some(Mode::Watchdog) { wait_without_disks(watchdog) } else { 2 * watchdog };
         let detection = self.detection().as_secs() + 1;
@@ -111,7 +111,7 @@ impl Means {
     }
 
     /// What the loss of the primary's node will cost.
-    pub(crate) fn cost(self) -> String {
+    pub fn cost(self) -> String {
         let (detection, wait) = (self.detection(), self.timeouts().wait);
         let mut parts = vec![format!("{} until Corosync gives it up", span(detection))];
         if self.has_quorum_device {
@@ -133,7 +133,7 @@ impl Means {
 
 /// What a shared disk holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
+pub enum Content {
     Nothing,
     Sbd {
         watchdog: u64,
@@ -146,7 +146,7 @@ pub(crate) enum Content {
 }
 
 /// Whether the disk has yet to be initialized. One that an interrupted command has initialized is used as it is.
-pub(crate) fn needs_header(content: &Content, nodes: &[NodeName], timeouts: Timeouts) -> Result<bool, String> {
+pub fn needs_header(content: &Content, nodes: &[NodeName], timeouts: Timeouts) -> Result<bool, String> {
     let is_foreign = |name: &&String| !nodes.iter().any(|node| node.as_str().eq_ignore_ascii_case(name));
     match content {
         Content::Nothing => Ok(true),
@@ -163,22 +163,22 @@ pub(crate) fn needs_header(content: &Content, nodes: &[NodeName], timeouts: Time
 }
 
 /// A fence device has commas between them, and SBD semicolons.
-pub(crate) fn are_same_disks(one: &str, other: &str) -> bool {
+pub fn are_same_disks(one: &str, other: &str) -> bool {
     let disks = |list| str::split(list, [',', ';']).map(str::trim).filter(|it| !it.is_empty()).collect::<BTreeSet<_>>();
     disks(one) == disks(other)
 }
 
 /// One of a node's fencing levels.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Level {
-    pub(crate) index: u32,
+pub struct Level {
+    pub index: u32,
     /// With commas between them.
-    pub(crate) devices: String,
+    pub devices: String,
 }
 
 /// The levels that make SBD a node's last resort. `None` where only the administrator knows them: `own` devices may have
 /// to act together, and a level by name would replace one `by_rule`.
-pub(crate) fn missing_levels(present: &[Level], by_rule: bool, own: &[String], sbd: &str) -> Option<Vec<Level>> {
+pub fn missing_levels(present: &[Level], by_rule: bool, own: &[String], sbd: &str) -> Option<Vec<Level>> {
     let level = |index, devices: &str| Level { index, devices: devices.to_owned() };
     match (present.iter().map(|it| it.index).max(), own) {
         _ if present.iter().any(|it| it.devices.split(',').any(|device| device == sbd)) => Some(Vec::new()),
@@ -191,7 +191,7 @@ pub(crate) fn missing_levels(present: &[Level], by_rule: bool, own: &[String], s
 }
 
 /// SBD's configuration file, for another node. It must know the node by the name that Pacemaker has for it.
-pub(crate) fn file_for(file: &str, node: &NodeName) -> String {
+pub fn file_for(file: &str, node: &NodeName) -> String {
     let (mut text, mut options) = (String::new(), Vec::new());
     for line in file.lines() {
         match line.trim_start().strip_prefix("SBD_OPTS=") {

@@ -121,9 +121,6 @@ pub enum Refusal {
 }
 
 /// Decides.
-///
-/// # Errors
-/// When there could be two writers, or a loss that the administrator has not accepted.
 pub fn plan(facts: &Facts<'_>) -> Result<Plan, Refusal> {
     let Facts { known, best, .. } = facts;
     match facts.other {
@@ -161,7 +158,7 @@ pub fn plan(facts: &Facts<'_>) -> Result<Plan, Refusal> {
 
 /// Whether a node of this site made this timeline. The record may lag behind a promotion at either site, but the gap
 /// tells their IDs apart, and an activation announces its own.
-pub(crate) fn had_last_primary(known: &Known<'_>, timeline: Timeline) -> bool {
+pub fn had_last_primary(known: &Known<'_>, timeline: Timeline) -> bool {
     match known.own() {
         Some(record) => timeline <= end_of_gap(record.history.last().timeline),
         None => known.announced == Some(timeline),

@@ -46,42 +46,39 @@ pub struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    pub(crate) fn of(durable: &'a Durable) -> Self {
+    pub fn of(durable: &'a Durable) -> Self {
         let record = durable.record.as_ref();
         Known { record, announced: durable.announced, system: record.map(|record| record.system) }
     }
 
     /// The timeline on record.
-    pub(crate) fn timeline(&self) -> Option<Timeline> {
+    pub fn timeline(&self) -> Option<Timeline> {
         self.record.map(|record| record.history.last().timeline)
     }
 
     /// The record, if it names the other site.
-    pub(crate) fn adopted(&self) -> Option<&'a Record> {
+    pub fn adopted(&self) -> Option<&'a Record> {
         self.record.filter(|record| record.primary.is_other_site())
     }
 
     /// The record, if it names a node of this site.
-    pub(crate) fn own(&self) -> Option<&'a Record> {
+    pub fn own(&self) -> Option<&'a Record> {
         self.record.filter(|record| !record.primary.is_other_site())
     }
 
     /// The highest ID that a promotion here must leave to the other site, if it takes over from that.
-    #[must_use]
     pub fn left_to_other_site(&self) -> Option<Timeline> {
         self.adopted().map(|record| end_of_gap(record.history.last().timeline))
     }
 
     /// Whether a node may hold the site's address. While this site may have the last commits, a node that lacks them
     /// would make the other site believe that there are none.
-    #[must_use]
     pub fn may_answer_for_site(&self, timeline: Timeline, is_disqualified: bool) -> bool {
         let has_last_commits = self.own().is_some() || self.announced > self.timeline();
         !has_last_commits || (!is_disqualified && Some(timeline) >= self.timeline())
     }
 
     /// The record that names the other site as the primary of this history.
-    #[must_use]
     pub fn adopting(&self, system: SystemId, history: &History) -> Record {
         let with_ids = self.record.map(|record| history.clone().with_ids_of(&record.history));
         Record { system, primary: NodeName::other_site(), history: with_ids.unwrap_or_else(|| history.clone()) }
@@ -89,7 +86,6 @@ impl<'a> Known<'a> {
 }
 
 /// The highest ID that is left to a site that is on this timeline.
-#[must_use]
 pub fn end_of_gap(timeline: Timeline) -> Timeline {
     Timeline(timeline.0.saturating_add(GAP))
 }
@@ -129,9 +125,6 @@ pub enum Refusal {
 }
 
 /// Judges the other site by what its server says, and the history of that server's timeline.
-///
-/// # Errors
-/// When this site must not follow it.
 pub fn judge(known: &Known<'_>, other: &Identity, history: &History) -> Result<Step, Refusal> {
     if let Some(ours) = known.system.filter(|ours| *ours != other.system) {
         return Err(Refusal::Foreign(other.system, ours));
@@ -152,13 +145,12 @@ pub fn judge(known: &Known<'_>, other: &Identity, history: &History) -> Result<S
 }
 
 /// Whether the other site's server takes writes on this site's database. Nothing else there forbids a promotion here.
-#[must_use]
 pub fn is_second_writer(known: &Known<'_>, other: &Identity) -> bool {
     other.role == Role::Primary && known.system.is_none_or(|ours| ours == other.system)
 }
 
 /// Whether this site gives its ticket up on seeing that second writer. If it kept it, it would promote its older data
 /// at the other site's next switchover. A site with the higher timeline keeps it, and waits for a person.
-pub(crate) fn is_superseded(known: &Known<'_>, writer: &Identity) -> bool {
+pub fn is_superseded(known: &Known<'_>, writer: &Identity) -> bool {
     Some(writer.position.timeline) >= known.timeline().max(known.announced)
 }

@@ -6,59 +6,60 @@ use super::adoption::{Identity, Known, Refusal, Step};
 use crate::parameters::{Endpoint, Parameters};
 use crate::policy::constraints;
 use crate::policy::election::durable::Durable;
-use crate::policy::overview::facts::{Overview, Silence};
+use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Status;
+use crate::policy::silence::Silence;
 use crate::types::{Follow, Moment, NodeName, Position, Record, Role, listed};
 
 /// The most bytes by which a node counts as level with the other site: one WAL segment of the usual size.
-pub(crate) const NEAR: u64 = 16 << 20;
+pub const NEAR: u64 = 16 << 20;
 
 /// Whether a node at `ours` is on the other site's timeline, and lacks at most [`NEAR`].
-pub(crate) fn is_near(ours: Position, theirs: Position) -> bool {
+pub fn is_near(ours: Position, theirs: Position) -> bool {
     ours.timeline == theirs.timeline && theirs.end.bytes_beyond(ours.end) <= NEAR
 }
 
 /// The site ticket, and its constraint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ticket {
-    pub(crate) name: String,
+pub struct Ticket {
+    pub name: String,
     /// It is granted, and not in standby.
-    pub(crate) is_granted: bool,
+    pub is_granted: bool,
     /// The id of the constraint.
-    pub(crate) constraint: String,
+    pub constraint: String,
     /// The constraint binds only the promoted role.
-    pub(crate) is_for_primary: bool,
-    pub(crate) loss_policy: String,
+    pub is_for_primary: bool,
+    pub loss_policy: String,
 }
 
 /// This site, according to its CIB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Site {
+pub struct Site {
     /// `None` if no ticket constraint binds the clone.
-    pub(crate) ticket: Option<Ticket>,
+    pub ticket: Option<Ticket>,
     /// The resource that has `site_address`.
-    pub(crate) address: Option<String>,
+    pub address: Option<String>,
 }
 
 impl Site {
-    pub(crate) fn has_ticket(&self) -> bool {
+    pub fn has_ticket(&self) -> bool {
         self.ticket.as_ref().is_some_and(|ticket| ticket.is_granted)
     }
 
     /// Whether Pacemaker may promote nobody. Without the constraint it may, and `promote` refuses.
-    pub(crate) fn lacks_ticket(&self) -> bool {
+    pub fn lacks_ticket(&self) -> bool {
         self.ticket.is_some() && !self.has_ticket()
     }
 
     /// Whether it is a standby site. Until the demotion is over, the standbys have their own primary to follow.
-    pub(crate) fn is_standby(&self, status: &Status) -> bool {
+    pub fn is_standby(&self, status: &Status) -> bool {
         let mut members = status.members.iter();
         self.lacks_ticket()
             && !members.any(|it| it.role == Some(Role::Primary) || it.doing.as_deref() == Some("promoting"))
     }
 
     /// The standby leader: the node that holds the address of a standby site.
-    pub(crate) fn leader<'a>(&self, status: &'a Status) -> Option<&'a NodeName> {
+    pub fn leader<'a>(&self, status: &'a Status) -> Option<&'a NodeName> {
         let address = self.address.as_ref().filter(|_| self.is_standby(status))?;
         status.others.iter().filter(|(id, _)| id == address).find_map(|(_, node)| node.as_ref())
     }
@@ -66,81 +67,81 @@ impl Site {
 
 /// The server that answers for the other site.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Other {
-    pub(crate) endpoint: Endpoint,
-    pub(crate) server: Identity,
+pub struct Other {
+    pub endpoint: Endpoint,
+    pub server: Identity,
 }
 
 /// Picks it from the hosts of `other_site`: the one that takes writes, or else the one with the most WAL.
-pub(crate) fn spokesman(answers: &[Other]) -> Option<&Other> {
+pub fn spokesman(answers: &[Other]) -> Option<&Other> {
     answers.iter().rev().max_by_key(|other| (other.server.role == Role::Primary, other.server.position))
 }
 
 /// Why none of these hosts can be followed, if several take writes.
-pub(crate) fn several_primaries(answers: &[Other]) -> Option<String> {
+pub fn several_primaries(answers: &[Other]) -> Option<String> {
     let primaries = answers.iter().filter(|other| other.server.role == Role::Primary);
     let hosts: Vec<_> = primaries.map(|other| other.endpoint.to_string()).collect();
     (hosts.len() > 1).then(|| format!("several of its hosts take writes: {}", hosts.join(", ")))
 }
 
 /// The other site's server, and what a standby site would do about it.
-pub(crate) type Judged = (Other, Result<Step, Refusal>);
+pub type Judged = (Other, Result<Step, Refusal>);
 
 /// What a node of a standby site last heard from the other site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Heard {
-    pub(crate) at: Moment,
+pub struct Heard {
+    pub at: Moment,
     /// The role of the other site's server.
-    pub(crate) role: Role,
+    pub role: Role,
     /// The end of its WAL.
-    pub(crate) theirs: Position,
+    pub theirs: Position,
     /// The end of this node's WAL, a moment later.
-    pub(crate) ours: Position,
+    pub ours: Position,
 }
 
 /// The last report of any node that the other site took writes.
-pub(crate) fn last_heard(heard: &BTreeMap<NodeName, Heard>) -> Option<&Heard> {
+pub fn last_heard(heard: &BTreeMap<NodeName, Heard>) -> Option<&Heard> {
     heard.values().filter(|heard| heard.role == Role::Primary).max_by_key(|heard| (heard.theirs, heard.at))
 }
 
 /// What an action at a standby site has found.
 #[derive(Clone, Debug)]
-pub(crate) struct StandbySite {
+pub struct StandbySite {
     /// The standby leader, and where its server is reached.
-    pub(crate) leader: Option<(NodeName, String)>,
-    pub(crate) durable: Durable,
+    pub leader: Option<(NodeName, String)>,
+    pub durable: Durable,
     /// The other site, or why it is not known.
-    pub(crate) other: Result<Judged, String>,
+    pub other: Result<Judged, String>,
 }
 
 impl StandbySite {
     /// The other site's primary and its record, if it writes the adopted timeline. It is the source of every rejoin.
-    pub(crate) fn followed(&self) -> Option<(&Other, &Record)> {
+    pub fn followed(&self) -> Option<(&Other, &Record)> {
         let Ok((other, Ok(Step::Follow))) = &self.other else { return None };
         Some((other, self.durable.record.as_ref()?))
     }
 
-    pub(crate) fn is_led_by(&self, node: &NodeName) -> bool {
+    pub fn is_led_by(&self, node: &NodeName) -> bool {
         self.leader.as_ref().is_some_and(|(leader, _)| leader == node)
     }
 }
 
 /// What a command has found.
 #[derive(Clone, Debug)]
-pub(crate) struct View {
-    pub(crate) site: Site,
-    pub(crate) other: Result<Judged, Silence>,
-    pub(crate) heard: BTreeMap<NodeName, Heard>,
+pub struct View {
+    pub site: Site,
+    pub other: Result<Judged, Silence>,
+    pub heard: BTreeMap<NodeName, Heard>,
 }
 
 impl View {
     /// The other site's server, if it has answered.
-    pub(crate) fn server(&self) -> Option<&Identity> {
+    pub fn server(&self) -> Option<&Identity> {
         self.other.as_ref().ok().map(|(other, _)| &other.server)
     }
 
     /// The bytes that the standby site has not received from the primary, whichever site this is.
-    pub(crate) fn behind(&self, overview: &Overview) -> Option<u64> {
+    pub fn behind(&self, overview: &Overview) -> Option<u64> {
         let node = self.site.leader(&overview.status).or(overview.leader().map(|primary| &primary.name))?;
         let (ours, theirs) = (overview.server(node)?, self.server()?);
         let is_comparable = ours.system == theirs.system && ours.position.timeline == theirs.position.timeline;
@@ -157,14 +158,14 @@ impl View {
 }
 
 /// Whether the last primary on record is the other site, and there is none here.
-pub(crate) fn follows_other_site(overview: &Overview) -> bool {
+pub fn follows_other_site(overview: &Overview) -> bool {
     overview.definition.parameters().has_other_site()
         && Known::of(&overview.durable).adopted().is_some()
         && overview.primaries().is_empty()
 }
 
 /// Why the parameters for two sites do not fit together, or with the names of these nodes.
-pub(crate) fn complaint(parameters: &Parameters, nodes: &[NodeName]) -> Option<String> {
+pub fn complaint(parameters: &Parameters, nodes: &[NodeName]) -> Option<String> {
     let endpoints = match parameters.other_site_slot().and_then(|_| parameters.other_site()) {
         Ok(endpoints) => endpoints,
         Err(failure) => return Some(failure.to_string()),
@@ -186,9 +187,9 @@ pub(crate) fn complaint(parameters: &Parameters, nodes: &[NodeName]) -> Option<S
 }
 
 /// What is wrong without a ticket constraint.
-pub(crate) const UNBOUND: &str = "no ticket constraint binds the promoted role, so both sites could take writes";
+pub const UNBOUND: &str = "no ticket constraint binds the promoted role, so both sites could take writes";
 
 /// The command that adds the constraint.
-pub(crate) fn constraint_command(resource: &str, clone: &str) -> String {
+pub fn constraint_command(resource: &str, clone: &str) -> String {
     constraints::ticket(&format!("{resource}-write"), clone)
 }

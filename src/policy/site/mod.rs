@@ -6,8 +6,8 @@
 
 pub mod activation;
 pub mod adoption;
-pub(crate) mod facts;
-pub(crate) mod readiness;
-pub(crate) mod report;
-pub(crate) mod standby;
-pub(crate) mod upstream;
+pub mod facts;
+pub mod readiness;
+pub mod report;
+pub mod standby;
+pub mod upstream;

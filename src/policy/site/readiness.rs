@@ -23,7 +23,7 @@ const RECOVERING: Duration = Duration::from_secs(60);
 
 /// How a site gets the ticket from an administrator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Occasion {
+pub enum Occasion {
     Planned,
     Lost,
     Resumed,
@@ -31,10 +31,10 @@ pub(crate) enum Occasion {
 }
 
 impl Occasion {
-    pub(crate) const ALL: [Self; 4] = [Self::Planned, Self::Lost, Self::Resumed, Self::Above];
+    pub const ALL: [Self; 4] = [Self::Planned, Self::Lost, Self::Resumed, Self::Above];
 
     /// Its name in JSON.
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         match self {
             Self::Planned => "planned",
             Self::Lost => "lost",
@@ -44,15 +44,14 @@ impl Occasion {
     }
 
     /// The reason for its intent, with the administrator's own after a colon.
-    pub(crate) fn reason_with(self, given: Option<&str>) -> String {
+    pub fn reason_with(self, given: Option<&str>) -> String {
         match given {
             Some(given) => format!("{}: {given}", self.reason()),
             None => self.reason().to_owned(),
         }
     }
 
-    /// Nodes with 0.4.0 or earlier know a request for the ticket only by these words.
-    pub(crate) fn reason(self) -> &'static str {
+    pub fn reason(self) -> &'static str {
         match self {
             Self::Planned => "planned swap",
             Self::Lost => "other site lost",
@@ -64,21 +63,21 @@ impl Occasion {
 
 /// An administrator has asked for the ticket, with `pgbaton site activate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TicketRequest {
+pub struct TicketRequest {
     /// The site's timeline at that time. A promotion ends the request.
-    pub(crate) leaving: Timeline,
-    pub(crate) until: Moment,
-    pub(crate) who: String,
+    pub leaving: Timeline,
+    pub until: Moment,
+    pub who: String,
 }
 
-/// A switchover's reason for its intent. It is quoted if an older node would take it for a [`TicketRequest`].
-pub(crate) fn reason_of_switchover(given: &str) -> String {
+/// A switchover's reason for its intent. It is quoted if a node with 0.5.0 would take it for a [`TicketRequest`].
+pub fn reason_of_switchover(given: &str) -> String {
     let resembles_request = Occasion::ALL.iter().any(|occasion| given.trim_start().starts_with(occasion.reason()));
     if resembles_request { format!("'{given}'") } else { given.to_owned() }
 }
 
 /// Why the site is ready, or why not.
-pub(crate) fn judge(
+pub fn judge(
     overview: &Overview,
     heard: &BTreeMap<NodeName, Heard>,
     requests: &[TicketRequest],
@@ -111,10 +110,7 @@ pub(crate) fn judge(
 }
 
 /// The request that has neither lapsed nor led to a promotion yet.
-pub(crate) fn activation_under_way<'a>(
-    overview: &Overview,
-    requests: &'a [TicketRequest],
-) -> Option<&'a TicketRequest> {
+pub fn activation_under_way<'a>(overview: &Overview, requests: &'a [TicketRequest]) -> Option<&'a TicketRequest> {
     let timeline = Known::of(&overview.durable).timeline();
     requests.iter().find(|it| Some(it.leaving) == timeline && overview.at <= it.until)
 }

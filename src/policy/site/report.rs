@@ -1,12 +1,13 @@
 //! What the commands say about the two sites. Their findings are in [`crate::policy::findings`].
 
 use super::facts::{View, last_heard};
-use crate::policy::overview::facts::{Overview, Silence};
+use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
+use crate::policy::silence::Silence;
 use crate::types::{NodeName, Role, size, span};
 
 /// The first line of the status at a standby site.
-pub(crate) fn summary(view: &View, overview: &Overview) -> Option<String> {
+pub fn summary(view: &View, overview: &Overview) -> Option<String> {
     is_standby(view, overview).then_some(())?;
     let Some(leader) = view.site.leader(&overview.status) else {
         return Some("STANDBY SITE without a standby leader".to_owned());
@@ -17,12 +18,12 @@ pub(crate) fn summary(view: &View, overview: &Overview) -> Option<String> {
 }
 
 /// Whether this is a standby site, also according to its servers. A CIB without a status has no tickets.
-pub(crate) fn is_standby(view: &View, overview: &Overview) -> bool {
+pub fn is_standby(view: &View, overview: &Overview) -> bool {
     overview.has_status() && view.site.is_standby(&overview.status) && overview.primaries().is_empty()
 }
 
 /// The other site's role, position and lag.
-pub(crate) fn other_in_words(view: &View, overview: &Overview) -> String {
+pub fn other_in_words(view: &View, overview: &Overview) -> String {
     let (other, _) = match &view.other {
         Ok(judged) => judged,
         Err(silence) => {
@@ -41,13 +42,13 @@ pub(crate) fn other_in_words(view: &View, overview: &Overview) -> String {
 }
 
 /// Whether the primary has a WAL sender for the other site, if its senders are known.
-pub(crate) fn feeds_other_site(overview: &Overview) -> Option<bool> {
+pub fn feeds_other_site(overview: &Overview) -> Option<bool> {
     let senders = &overview.server(&overview.leader()?.name)?.senders;
     (!senders.is_empty()).then(|| senders.iter().any(|(name, _)| name == NodeName::OTHER_SITE))
 }
 
 /// The nodes below a standby leader that has diverged stream too, but on its timeline.
-pub(crate) fn follows(view: &View, overview: &Overview, member: &Member) -> bool {
+pub fn follows(view: &View, overview: &Overview, member: &Member) -> bool {
     let both = overview.server(&member.name).zip(view.server().filter(|other| other.role == Role::Primary));
     overview.streams(member) && both.is_none_or(|(ours, theirs)| ours.position.timeline == theirs.position.timeline)
 }

@@ -16,7 +16,7 @@ use crate::types::Score;
 
 /// A node's part at a standby site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
+pub enum Part {
     Unfit,
     Overtaken,
     Leader,
@@ -25,7 +25,7 @@ pub(crate) enum Part {
 }
 
 /// Whether an instance that shows this state has nothing to feed the others with.
-pub(crate) fn is_unfit(state: &InstanceState) -> bool {
+pub fn is_unfit(state: &InstanceState) -> bool {
     use Activity::{AnotherCluster, CannotBeRewound, Diverged, DivergedAt, DivergedOnTimeline};
     state.is_rejoining()
         || matches!(
@@ -35,7 +35,7 @@ pub(crate) fn is_unfit(state: &InstanceState) -> bool {
 }
 
 /// The score of a node that has `now`.
-pub(crate) fn score(part: Part, now: Option<Score>) -> Score {
+pub fn score(part: Part, now: Option<Score>) -> Score {
     let now = now.unwrap_or(Score::NEVER);
     match part {
         Part::Unfit => Score::NEVER,

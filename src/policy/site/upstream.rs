@@ -13,27 +13,27 @@ use crate::policy::follow::wanted;
 use crate::types::{Conninfo, NodeName};
 
 /// A socket directory that never exists. An empty `primary_conninfo` would lose the credentials.
-pub(crate) const NOWHERE: &str = "/nonexistent";
+pub const NOWHERE: &str = "/nonexistent";
 
 /// Whether this is the connection string of a standby leader, or of a rejoin from the other site.
-pub(crate) fn is_for_other_site(present: &Conninfo) -> bool {
+pub fn is_for_other_site(present: &Conninfo) -> bool {
     present.get("application_name") == Some(NodeName::OTHER_SITE)
 }
 
 /// The connection string for a server of the other site. That may be in recovery.
-pub(crate) fn to_other_site(present: &Conninfo, endpoint: &Endpoint, parameters: &Parameters) -> Conninfo {
+pub fn to_other_site(present: &Conninfo, endpoint: &Endpoint, parameters: &Parameters) -> Conninfo {
     let conninfo = to_host(present, &endpoint.host, &NodeName::other_site(), parameters);
     endpoint.port.map(|port| conninfo.with("port", &port.to_string())).unwrap_or(conninfo)
 }
 
 /// The connection string for a host with this site's port.
-pub(crate) fn to_host(present: &Conninfo, host: &str, name: &NodeName, parameters: &Parameters) -> Conninfo {
+pub fn to_host(present: &Conninfo, host: &str, name: &NodeName, parameters: &Parameters) -> Conninfo {
     let local = with_local_port(present, parameters);
     wanted(&local, host).unwrap_or(local).with("application_name", name.as_str()).without(&["target_session_attrs"])
 }
 
 /// The connection string without the port that `other_site` has put there.
-pub(crate) fn with_local_port(present: &Conninfo, parameters: &Parameters) -> Conninfo {
+pub fn with_local_port(present: &Conninfo, parameters: &Parameters) -> Conninfo {
     let host = present.get("host").unwrap_or(NOWHERE);
     let has_ours = |endpoint: &Endpoint| endpoint.host == host && endpoint.port.is_none();
     let is_theirs = parameters.has_other_site()

@@ -12,21 +12,21 @@
 //! | any other | one for each setting that the administrator has not set |
 
 /// What `ValidateSlotSyncParams` in slotsync.c asks for, in the order in which they can be switched on.
-pub(crate) const SETTINGS: [&str; 2] = ["hot_standby_feedback", "sync_replication_slots"];
+pub const SETTINGS: [&str; 2] = ["hot_standby_feedback", "sync_replication_slots"];
 
 /// One of the [`SETTINGS`] on this server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Setting {
+pub struct Setting {
     /// The administrator's value, from any file or the command line.
-    pub(crate) chosen: Option<bool>,
-    pub(crate) has_agents_line: bool,
+    pub chosen: Option<bool>,
+    pub has_agents_line: bool,
     /// The running server has it on.
-    pub(crate) is_on: bool,
+    pub is_on: bool,
 }
 
 /// What a server has to do with failover slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub enum Need {
     /// No node has one, or this standby is delayed.
     Nothing,
     /// It should copy them, and lacks what that takes.
@@ -36,7 +36,7 @@ pub(crate) enum Need {
 
 /// What is done with the agent's line for a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Keep,
     Write,
     Remove,
@@ -45,7 +45,7 @@ pub(crate) enum Step {
 }
 
 /// The step for each of the [`SETTINGS`].
-pub(crate) fn next(settings: [Setting; 2], need: Need, has_copies: bool) -> [Step; 2] {
+pub fn next(settings: [Setting; 2], need: Need, has_copies: bool) -> [Step; 2] {
     let is_refused = settings.iter().any(|setting| setting.chosen == Some(false));
     settings.map(|setting| {
         let is_wanted = match need {

@@ -23,7 +23,6 @@ use crate::types::{Role, SlotName};
 pub const FIRST_VERSION: u32 = 17;
 
 /// The list that this server should have.
-#[must_use]
 pub fn awaited(view: &View<'_>) -> BTreeSet<String> {
     let mut others = own_slots(view.slots);
     others.retain(|it| it.name != SlotName::of(view.own));
@@ -40,7 +39,6 @@ pub fn awaited(view: &View<'_>) -> BTreeSet<String> {
 }
 
 /// Whether this list newly lets subscribers go on without a standby, for lack of space.
-#[must_use]
 pub fn releases_subscribers(view: &View<'_>, list: &BTreeSet<String>) -> bool {
     is_pressed(view) && list != view.named && *list == of_the_administrator(view.named)
 }
@@ -53,7 +51,7 @@ fn is_pressed(view: &View<'_>) -> bool {
 ///
 /// If that names its slots already, the administrator has chosen the standbys, and the agent would weaken that by leaving
 /// out one that is away. And where standbys stream through other slots, subscribers would wait for the agent's in vain.
-pub(crate) fn takes_over(view: &View<'_>, primary_slot_name: &str) -> bool {
+pub fn takes_over(view: &View<'_>, primary_slot_name: &str) -> bool {
     let is_kept_by_hand = view.named.iter().any(|name| SlotName::recognized(name).is_some());
     let are_slots_in_use = match view.role {
         Role::Primary => own_slots(view.slots).iter().any(|it| it.slot.user.is_some()),
@@ -63,7 +61,6 @@ pub(crate) fn takes_over(view: &View<'_>, primary_slot_name: &str) -> bool {
 }
 
 /// What is left of the list when the agent gives it back.
-#[must_use]
 pub fn of_the_administrator(named: &BTreeSet<String>) -> BTreeSet<String> {
     named.iter().filter(|name| SlotName::recognized(name).is_none()).cloned().collect()
 }

@@ -27,7 +27,6 @@ const FAR: u64 = 2;
 const COARSE: u64 = 16;
 
 /// The hold that a primary publishes; `before` is the previous one.
-#[must_use]
 pub fn hold(view: &View<'_>, before: &Hold) -> Hold {
     let members = view.members.map(|members| members.others(view.own)).unwrap_or_default();
     // If the other site takes over, every node here is rewound, and needs what the primary keeps for that.
@@ -56,13 +55,11 @@ fn held_at(view: &View<'_>, restart: Lsn, connected: Option<Lsn>, was_held: bool
 }
 
 /// Whether the member that owns this slot is held or not listed by the primary.
-#[must_use]
 pub fn is_away(slot: &SlotName, hold: &Hold) -> bool {
     !hold.0.iter().any(|(node, at)| at.is_none() && SlotName::of(node) == *slot)
 }
 
 /// Whether a standby may recreate this slot because it holds back VACUUM. `hold` is `None` if it was not read.
-#[must_use]
 pub fn may_release_rows(slot: &str, hold: Option<&Hold>) -> bool {
     SlotName::recognized(slot).zip(hold).is_some_and(|(slot, hold)| !is_away(&slot, hold))
 }

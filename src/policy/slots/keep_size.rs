@@ -28,7 +28,7 @@ const SHARE: u64 = 4;
 
 /// The server's settings that the size depends on, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Limits {
+pub struct Limits {
     pub max_wal_size: u64,
     /// `max_slot_wal_keep_size`, if it is set.
     pub bound: Option<u64>,
@@ -37,43 +37,43 @@ pub(crate) struct Limits {
 
 impl Limits {
     /// What is kept while no node is behind, if there is space.
-    pub(crate) fn usual(self) -> u64 {
+    pub fn usual(self) -> u64 {
         self.max_wal_size.max(LEAST_USUAL)
     }
 }
 
 /// Where an administrator may have set `wal_keep_size`.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct OwnValue<'a> {
+pub struct OwnValue<'a> {
     /// `postgresql.auto.conf` has a line that is not the agent's.
-    pub(crate) is_in_auto_conf: bool,
+    pub is_in_auto_conf: bool,
     /// Another configuration file sets it.
-    pub(crate) is_configured: bool,
+    pub is_configured: bool,
     /// The value in the parameter `settings`.
-    pub(crate) shared: Option<&'a str>,
+    pub shared: Option<&'a str>,
 }
 
 /// Who chooses the size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Chooser {
+pub enum Chooser {
     Agent,
     Administrator,
 }
 
 /// Applies the first row of the table. A shared value other than zero shows in the files, once it is installed.
-pub(crate) fn chooser(own: &OwnValue<'_>) -> Chooser {
+pub fn chooser(own: &OwnValue<'_>) -> Chooser {
     let is_off = own.shared.is_some_and(|value| value.trim_end_matches(char::is_alphabetic).trim() == "0");
     if own.is_in_auto_conf || own.is_configured || is_off { Chooser::Administrator } else { Chooser::Agent }
 }
 
 /// Whether the agent's slots, if they exist, replace the `present` size. They hold no WAL from before their creation.
-pub(crate) fn yields_to_slots(wish: UseSlots, limits: Limits, need: Need, present: u64) -> bool {
+pub fn yields_to_slots(wish: UseSlots, limits: Limits, need: Need, present: u64) -> bool {
     is_used(wish, BOUNDED_FROM, limits.bound.is_some()) && (need == Need::Met || present == 0)
 }
 
 /// What the other nodes need of this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub enum Need {
     /// They have caught up, or another node serves them.
     Met,
     /// One may lack at least this many bytes.
@@ -82,7 +82,7 @@ pub(crate) enum Need {
 
 /// What a primary's `followers` need, of which the `close` ones have caught up with `end`. `seen` has the end at which
 /// each last had, and is updated.
-pub(crate) fn need(seen: &mut BTreeMap<String, u64>, followers: &[String], close: &[String], end: u64) -> Need {
+pub fn need(seen: &mut BTreeMap<String, u64>, followers: &[String], close: &[String], end: u64) -> Need {
     let last = |node: &String| seen.get(node).copied().filter(|_| !close.contains(node)).unwrap_or(end);
     *seen = followers.iter().map(|node| (node.clone(), last(node))).collect();
     let lags = seen.iter().filter(|(node, _)| !close.contains(node)).map(|(_, at)| end.saturating_sub(*at));
@@ -91,7 +91,7 @@ pub(crate) fn need(seen: &mut BTreeMap<String, u64>, followers: &[String], close
 
 /// What a standby that keeps `present` bytes is needed for, when so many are `unarchived`. A former primary may be the
 /// only source of WAL until it `streams` itself.
-pub(crate) fn need_of_standby(limits: Limits, present: u64, unarchived: u64, streams: impl FnOnce() -> bool) -> Need {
+pub fn need_of_standby(limits: Limits, present: u64, unarchived: u64, streams: impl FnOnce() -> bool) -> Need {
     let keeps_more = present > limits.usual();
     if unarchived > limits.usual() / if keeps_more { 4 } else { 2 } {
         Need::Behind(unarchived)
@@ -103,7 +103,7 @@ pub(crate) fn need_of_standby(limits: Limits, present: u64, unarchived: u64, str
 }
 
 /// The bytes to keep instead of the `present` ones. `in_wal` measures `pg_wal`, and is called only if `free` is little.
-pub(crate) fn size(limits: Limits, need: Need, present: u64, free: u64, in_wal: impl FnOnce() -> u64) -> u64 {
+pub fn size(limits: Limits, need: Need, present: u64, free: u64, in_wal: impl FnOnce() -> u64) -> u64 {
     let whole = |bytes: u64| bytes - bytes % limits.segment.max(1);
     let usual = limits.usual();
     let wanted = match need {

@@ -119,7 +119,6 @@ pub enum Step {
 }
 
 /// Whether slots are used. `auto` never lets a slot fill a disk.
-#[must_use]
 pub fn is_used(wish: UseSlots, version: u32, bounded: bool) -> bool {
     match wish {
         UseSlots::Auto => version >= BOUNDED_FROM && bounded,
@@ -129,7 +128,6 @@ pub fn is_used(wish: UseSlots, version: u32, bounded: bool) -> bool {
 }
 
 /// Advice on slots for an administrator before the first start. It is not an error.
-#[must_use]
 pub fn advice(wish: UseSlots, version: u32, bounded: bool) -> Option<String> {
     let unbounded = if version < BOUNDED_FROM {
         format!("PostgreSQL {version} has no max_slot_wal_keep_size to bound what a replication slot retains")
@@ -146,7 +144,6 @@ pub fn advice(wish: UseSlots, version: u32, bounded: bool) -> Option<String> {
 }
 
 /// The agent's slots of nodes that the cluster does not know, or of this very node, unless that is the primary.
-#[must_use]
 pub fn left_behind(slots: &[Slot], members: &Members, own: &NodeName, role: Role) -> BTreeSet<SlotName> {
     let (kept, for_rejoin) = (members.others(own), SlotName::of(own));
     let is_kept = |name: &SlotName| kept.contains_key(name) || (role == Role::Primary && *name == for_rejoin);
@@ -155,7 +152,6 @@ pub fn left_behind(slots: &[Slot], members: &Members, own: &NodeName, role: Role
 
 /// Whether a standby's slots are so far behind, and its replay has advanced so far since the last check, that it is
 /// worth running a program to read the primary's hold.
-#[must_use]
 pub fn needs_look(slots: &[Slot], replayed: Lsn, looked_at: Lsn, segment: u64) -> bool {
     let far = |from: Lsn| replayed.bytes_beyond(from) > LOOK_BEYOND * segment;
     far(looked_at) && own_slots(slots).iter().any(|own| own.slot.user.is_none() && own.slot.restart.is_some_and(far))
@@ -170,14 +166,12 @@ pub fn of_rejoins(slots: &[Slot]) -> impl Iterator<Item = &Slot> {
 }
 
 /// The slots of rejoining nodes that retain at least `least` bytes, with their processes.
-#[must_use]
 pub fn held_for_rejoins(slots: &[Slot], end: Lsn, least: u64) -> Vec<(&str, i32)> {
     let holds = |slot: &&Slot| slot.restart.is_some_and(|from| end.bytes_beyond(from) >= least);
     of_rejoins(slots).filter(holds).filter_map(|slot| Some((slot.name.as_str(), slot.user?))).collect()
 }
 
 /// The steps that bring the slots up to date.
-#[must_use]
 pub fn plan(view: &View<'_>) -> Vec<Step> {
     let slots = own_slots(view.slots);
     if !view.used {
@@ -299,20 +293,7 @@ fn allowed(look: &Look<'_>, staying: &[OwnSlot<'_>], segment: u64) -> BTreeMap<S
     staying.iter().map(|own| (own.name.clone(), limit(&own.name))).collect()
 }
 
-impl Step {
-    /// The slot that is touched.
-    #[must_use]
-    pub fn slot(&self) -> &SlotName {
-        match self {
-            Step::Create(name)
-            | Step::Drop(name, _)
-            | Step::Keep(name)
-            | Step::Advance(name, _)
-            | Step::Release(name, _)
-            | Step::GiveUp { name, .. } => name,
-        }
-    }
-}
+impl Step {}
 
 impl fmt::Display for Step {
     /// The step without changing values, because the text also identifies a step that was tried before.
@@ -346,7 +327,6 @@ impl fmt::Display for Step {
 const CHECKPOINT_RECORD: u64 = 8192;
 
 /// Where the primary's own slot may be moved to; `slots` are the agent's.
-#[must_use]
 pub fn rejoin_position(view: &View<'_>, slots: &[OwnSlot<'_>]) -> Option<Lsn> {
     let (checkpoint, own) = (view.checkpoint?, SlotName::of(view.own));
     let flushed =
@@ -359,7 +339,6 @@ pub fn rejoin_position(view: &View<'_>, slots: &[OwnSlot<'_>]) -> Option<Lsn> {
 }
 
 /// The slots to give up, with their processes, and the bytes that are free; `None` if there are none.
-#[must_use]
 pub fn rejoin_slots_to_give_up(
     slots: &[Slot],
     end: Lsn,
@@ -810,6 +789,17 @@ mod tests {
         })
     }
 
+    fn touched(step: &Step) -> &str {
+        match step {
+            Step::Create(name)
+            | Step::Drop(name, _)
+            | Step::Keep(name)
+            | Step::Advance(name, _)
+            | Step::Release(name, _)
+            | Step::GiveUp { name, .. } => name.as_str(),
+        }
+    }
+
     proptest! {
         #![proptest_config(crate::types::seeded())]
 
@@ -818,8 +808,8 @@ mod tests {
         #[test]
         fn no_step_touches_a_foreign_slot(case in any_case()) {
             for step in case.plan() {
-                prop_assert!(step.slot().as_str().starts_with("pgbaton_"));
-                let there: Vec<_> = case.slots.iter().filter(|slot| slot.name == step.slot().as_str()).collect();
+                prop_assert!(touched(&step).starts_with("pgbaton_"));
+                let there: Vec<_> = case.slots.iter().filter(|slot| slot.name == touched(&step)).collect();
                 let is_create = matches!(step, Step::Create(_));
                 prop_assert!(is_create || there.iter().any(|slot| slot.lasting_physical), "{step:?}");
             }
@@ -828,7 +818,7 @@ mod tests {
         #[test]
         fn no_slot_is_moved_back_or_taken_from_its_user(case in any_case()) {
             for step in case.plan() {
-                let there: Vec<_> = case.slots.iter().filter(|slot| slot.name == step.slot().as_str()).collect();
+                let there: Vec<_> = case.slots.iter().filter(|slot| slot.name == touched(&step)).collect();
                 match step {
                     Step::Advance(_, to) => prop_assert!(there.iter().any(|s| s.restart.is_some_and(|r| r < to) && s.user.is_none())),
                     Step::Drop(name, why) => {

@@ -45,13 +45,11 @@ pub enum Step {
 }
 
 /// Whether the step depends on the primary's published hold.
-#[must_use]
 pub fn needs_published_hold(view: &View<'_>) -> bool {
     next(view, Some(true)) != next(view, Some(false))
 }
 
 /// The step; `provided` is whether the primary has this node's slot, if that is known.
-#[must_use]
 pub fn next(view: &View<'_>, provided: Option<bool>) -> Step {
     let is_the_agents = SlotName::recognized(view.value).is_some();
     match provided {
@@ -70,9 +68,6 @@ pub fn next(view: &View<'_>, provided: Option<bool>) -> Step {
         Some(false) | None => Step::Keep,
     }
 }
-
-#[doc(hidden)]
-pub use needs_published_hold as needs_the_primarys_word;
 
 #[cfg(test)]
 mod tests {

@@ -17,16 +17,16 @@ const RETRANSMISSIONS: u32 = 6;
 
 /// A TCP connection, as the kernel lists it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Connection {
-    pub(crate) local: SocketAddr,
-    pub(crate) remote: SocketAddr,
+pub struct Connection {
+    pub local: SocketAddr,
+    pub remote: SocketAddr,
     /// How often the oldest unacknowledged packet was sent again.
-    pub(crate) retransmissions: u32,
+    pub retransmissions: u32,
 }
 
 /// Why a connection is dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Death {
+pub enum Death {
     #[error("its address {0} has left this node")]
     AddressLeft(IpAddr),
     #[error("{0} acknowledges no packets")]
@@ -34,7 +34,7 @@ pub(crate) enum Death {
 }
 
 /// `has_address` is whether this node has the connection's local address, if that is known.
-pub(crate) fn death(connection: &Connection, has_address: Option<bool>) -> Option<Death> {
+pub fn death(connection: &Connection, has_address: Option<bool>) -> Option<Death> {
     if has_address == Some(false) {
         Some(Death::AddressLeft(connection.local.ip()))
     } else if connection.retransmissions >= RETRANSMISSIONS {

@@ -79,7 +79,6 @@ pub struct View<'a> {
 }
 
 /// The slots that belong to the agent.
-#[must_use]
 pub fn own_slots(slots: &[Slot]) -> Vec<OwnSlot<'_>> {
     let lasting = slots.iter().filter(|slot| slot.lasting_physical);
     lasting.filter_map(|slot| Some(OwnSlot { name: SlotName::recognized(&slot.name)?, slot })).collect()
@@ -94,7 +93,6 @@ impl View<'_> {
 
 impl OwnSlot<'_> {
     /// Bytes that it retains behind this position.
-    #[must_use]
     pub fn retained(&self, end: Lsn) -> u64 {
         self.slot.restart.map_or(0, |from| end.bytes_beyond(from))
     }
@@ -103,7 +101,6 @@ impl OwnSlot<'_> {
 impl Volume {
     /// The free space below which no slot may retain anything: 5 percent, or the server's bound for a slot if that is
     /// less, but at least 8 segments.
-    #[must_use]
     pub fn limit(self, segment: u64, bound: Option<u64>) -> u64 {
         (self.size / 20).min(bound.unwrap_or(u64::MAX)).max(8 * segment)
     }
@@ -111,7 +108,6 @@ impl Volume {
     /// How much WAL a rejoining node must retain for aborting its rejoin to help: as much as is free, or a single
     /// segment if 8 more do not fit. On a large volume 5 percent is enough for many rejoins, and an aborted one loses
     /// its work.
-    #[must_use]
     pub fn worth_ending(self, segment: u64) -> u64 {
         self.free.saturating_sub(8 * segment).max(segment)
     }
@@ -141,7 +137,6 @@ pub struct KnownMembers {
 }
 
 /// Whether to ask the cluster now.
-#[must_use]
 pub fn asks_for_members(known: KnownMembers) -> bool {
     known.age.is_none_or(|age| (known.misses_node || known.misses_instance) && age >= BETWEEN_QUERIES)
 }

@@ -23,12 +23,11 @@ pub const PRIVILEGES: &str = "make pguser a superuser or, from PostgreSQL 15 on,
     allow_alter_system must not be off";
 
 /// Why `sync` cannot be used with a role that lacks those.
-pub(crate) fn complaint_of_role() -> String {
+pub fn complaint_of_role() -> String {
     format!("sync cannot change synchronous_standby_names; {PRIVILEGES}")
 }
 
 /// Why `sync` cannot be used with this instance.
-#[must_use]
 pub fn complaint_of_instance(version: Option<u32>, start_opts: &str) -> Option<String> {
     if let Some(version) = version.filter(|version| *version < FIRST_VERSION) {
         return Some(format!("sync needs PostgreSQL {FIRST_VERSION}, and this is {version}; upgrade, or set sync=off"));
@@ -43,7 +42,6 @@ fn is_on_command_line(start_opts: &str) -> bool {
 }
 
 /// Why this node cannot be named in the setting, among these.
-#[must_use]
 pub fn complaint_of_name(node: &NodeName, all: &[NodeName]) -> Option<String> {
     let cure = "rename the node, or set sync=off";
     if node.application_name() != node.as_str() || node.as_str() == "*" {
@@ -56,7 +54,6 @@ pub fn complaint_of_name(node: &NodeName, all: &[NodeName]) -> Option<String> {
 }
 
 /// The warning for a value of `synchronous_commit` that is set in this place.
-#[must_use]
 pub fn warning_of_commit(value: &str, place: &str) -> Option<String> {
     let waits = ["on", "true", "yes", "1", "remote_apply"].iter().any(|word| value.eq_ignore_ascii_case(word));
     (!waits).then(|| {
@@ -65,7 +62,6 @@ pub fn warning_of_commit(value: &str, place: &str) -> Option<String> {
 }
 
 /// The warning for a slot in `synchronized_standby_slots` that no standby uses.
-#[must_use]
 pub fn warning_of_slot(slot: &str) -> String {
     format!(
         "synchronized_standby_slots names '{slot}', which no standby uses, so logical replication waits; start that \
@@ -74,7 +70,6 @@ pub fn warning_of_slot(slot: &str) -> String {
 }
 
 /// The advice for standbys that follow an address with this `wal_retrieve_retry_interval`.
-#[must_use]
 pub fn advice_on_retry(ms: u64) -> Option<String> {
     (ms > RETRY_MS).then(|| {
         format!(
@@ -86,7 +81,6 @@ pub fn advice_on_retry(ms: u64) -> Option<String> {
 
 /// The advice for standbys that follow an address with this `wal_receiver_status_interval`, where 0 means never. A
 /// receiver notices that the address has moved only when it sends something.
-#[must_use]
 pub fn advice_on_status(seconds: u64) -> Option<String> {
     (seconds != 1).then(|| {
         format!(

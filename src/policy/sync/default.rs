@@ -13,7 +13,7 @@ use crate::types::SyncMode;
 
 /// Who has set a server's `synchronous_standby_names`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SetBy {
+pub enum SetBy {
     /// The administrator has a value that is not empty, even if the agent's hides it for now.
     Administrator,
     Agent,
@@ -22,7 +22,7 @@ pub(crate) enum SetBy {
 
 /// What applies to one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     Manage,
     Leave,
     /// With the cause and its cure.
@@ -31,7 +31,7 @@ pub(crate) enum Verdict {
 
 impl Verdict {
     /// For a monitor. The `obstacle` is looked for only where it matters.
-    pub(crate) fn of<E>(set_by: SetBy, obstacle: impl FnOnce() -> Result<Option<String>, E>) -> Result<Verdict, E> {
+    pub fn of<E>(set_by: SetBy, obstacle: impl FnOnce() -> Result<Option<String>, E>) -> Result<Verdict, E> {
         match set_by {
             SetBy::Administrator | SetBy::Agent => Ok(Verdict::by_mark(set_by)),
             SetBy::Nobody => Ok(obstacle()?.map_or(Verdict::Manage, Verdict::Unable)),
@@ -39,14 +39,14 @@ impl Verdict {
     }
 
     /// For the other actions.
-    pub(crate) fn by_mark(set_by: SetBy) -> Verdict {
+    pub fn by_mark(set_by: SetBy) -> Verdict {
         match set_by {
             SetBy::Agent => Verdict::Manage,
             SetBy::Administrator | SetBy::Nobody => Verdict::Leave,
         }
     }
 
-    pub(crate) fn mode(&self) -> SyncMode {
+    pub fn mode(&self) -> SyncMode {
         match self {
             Verdict::Manage => SyncMode::On,
             Verdict::Leave | Verdict::Unable(_) => SyncMode::Off,

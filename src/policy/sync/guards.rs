@@ -31,7 +31,6 @@ use std::fmt;
 use crate::types::{Claim, NodeName, Nodes, StandbyNames, listed};
 
 /// How many standbys must confirm a commit of `primary` to keep the claim.
-#[must_use]
 pub fn needed(primary: &NodeName, claim: &Claim) -> usize {
     claim.copies - usize::from(claim.nodes.contains(primary))
 }
@@ -41,21 +40,18 @@ pub fn needed(primary: &NodeName, claim: &Claim) -> usize {
 /// The senders read a change one by one. Each has its own count, but sees the others' priorities in shared memory
 /// (`SyncRepGetCandidateStandbys` in syncrep.c). So the lowest count of any recent setting may apply to the names of all
 /// of them, and a higher count does not make up for a name outside of the claim.
-#[must_use]
 pub fn may_set(primary: &NodeName, setting: &StandbyNames, claim: &Claim) -> bool {
     let needed = needed(primary, claim);
     needed == 0 || (setting.count >= needed && setting.names.iter().all(|name| claim.nodes.contains(name)))
 }
 
 /// Whether `new` is true whenever `old` is, and is kept by every setting that keeps `old`.
-#[must_use]
 pub fn follows(old: &Claim, new: &Claim) -> bool {
     new.copies <= old.copies && new.nodes.is_superset(&old.nodes)
 }
 
 /// Whether `new` may replace `old`. `confirmed` are the nodes, the primary among them, that have flushed WAL which was
 /// written after all settings other than those `in_effect` had ceased to apply.
-#[must_use]
 pub fn may_record(
     primary: &NodeName,
     in_effect: &[&StandbyNames],
@@ -71,7 +67,6 @@ pub fn may_record(
 
 /// Whether every acknowledged commit is on at least one of `voters`: too few of the claim's nodes are missing to hold
 /// all copies of one.
-#[must_use]
 pub fn covers(voters: &Nodes, claim: &Claim) -> bool {
     claim.nodes.difference(voters).count() < claim.copies
 }
@@ -103,7 +98,6 @@ pub enum Obstacle {
 }
 
 /// Decides.
-#[must_use]
 pub fn obstacle(membership: &Membership) -> Option<Obstacle> {
     if !membership.has_quorum {
         Some(Obstacle::NoQuorum)

@@ -40,7 +40,7 @@ pub struct Memory {
     /// The configuration as it was last read; `None` if it must be read again.
     pub known: Option<Known>,
     /// With `sync_zone`: the nodes' zones, and when they were read.
-    pub(crate) zones: Option<(Zones, u64)>,
+    pub zones: Option<(Zones, u64)>,
     /// There is a record, which `sync=off` has to remove.
     pub has_record: bool,
     /// How far the standbys have confirmed the WAL under a claim of several copies; `None` once commits do not wait.
@@ -110,7 +110,6 @@ impl Memory {
     }
 
     /// Whether a node has to be asked if a sender of its name is its own.
-    #[must_use]
     pub fn doubts_senders(&self, now: u64) -> bool {
         self.tracks.values().any(|track| track.has_question(now))
     }
@@ -123,13 +122,11 @@ impl Memory {
     }
 
     /// Whether the primary has only just begun.
-    #[must_use]
     pub fn is_young(&self) -> bool {
         self.looked.is_none_or(|(first, latest)| latest.saturating_sub(first) < YOUNG_MS)
     }
 
     /// The nodes that are about to be stopped.
-    #[must_use]
     pub fn leaving(&self) -> Nodes {
         self.leaving.keys().cloned().collect()
     }
@@ -140,7 +137,7 @@ impl Memory {
     }
 
     /// Notes that a command is about to restart or clone this standby.
-    pub(crate) fn note_released(&mut self, node: &NodeName, now: u64) {
+    pub fn note_released(&mut self, node: &NodeName, now: u64) {
         self.leaving.insert(node.clone(), now);
         self.released.insert(node.clone());
     }

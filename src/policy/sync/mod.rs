@@ -6,7 +6,7 @@
 //! the one step towards it. `tests/models/sync` explores these functions exhaustively.
 
 pub mod checks;
-pub(crate) mod default;
+pub mod default;
 pub mod guards;
 pub mod memory;
 pub mod next;
@@ -17,11 +17,3 @@ pub mod standbys;
 pub mod target;
 pub mod words;
 pub mod zones;
-
-// The paths of earlier releases.
-#[doc(hidden)]
-pub use self::{guards as membership, sending as waits, target as gate, target as known};
-#[doc(hidden)]
-pub mod identity {
-    pub use crate::policy::sync::standbys::{Identity, IdentityAnswer as Answer};
-}

@@ -45,7 +45,6 @@ pub enum Step {
 }
 
 /// Decides.
-#[must_use]
 pub fn next(facts: Facts<'_>) -> Step {
     let Facts { own, setting, recorded, target, confirmed } = facts;
     let (alone, none) = (Claim::alone(own), StandbyNames::NONE);
@@ -67,7 +66,6 @@ pub fn next(facts: Facts<'_>) -> Step {
 }
 
 /// The strongest claim that a setting keeps.
-#[must_use]
 pub fn kept_by(own: &NodeName, setting: &StandbyNames) -> Claim {
     Claim { copies: setting.count + 1, nodes: setting.names.iter().chain([own]).cloned().collect() }
 }

@@ -80,7 +80,6 @@ pub struct Plan {
 }
 
 /// Decides.
-#[must_use]
 pub fn plan(facts: Facts<'_>) -> Plan {
     let Facts { own, wish, look, memory, known, running, now, .. } = facts;
     let (setting, overdue, stalled) = (look.setting(), held_up(facts, wish.timeout), held_up(facts, STALLED));

@@ -36,7 +36,7 @@ pub struct Found {
 
 impl Found {
     /// Whether the record binds whatever `admin_epoch` is, which then need not be read.
-    pub(crate) fn is_intact(&self) -> bool {
+    pub fn is_intact(&self) -> bool {
         match &self.copy {
             Some((epoch, ..)) => self.epoch == Some(*epoch),
             None => self.epoch.is_none() || self.recorded.claim().is_none(),
@@ -44,12 +44,11 @@ impl Found {
     }
 
     /// Whether the record was removed without its epoch and copy, by an administrator or an earlier agent.
-    pub(crate) fn is_left_over(&self) -> bool {
+    pub fn is_left_over(&self) -> bool {
         self.recorded == Recorded::Absent && self.epoch.is_some() && self.is_intact()
     }
 
     /// The record that takes the place of the configuration's, if that may have been rolled back or erased.
-    #[must_use]
     pub fn replacement(&self, admin_epoch: u32) -> Option<(SystemId, Claim)> {
         let on_any_node = |old: &Claim| Claim { copies: 1, nodes: &self.nodes | &old.nodes };
         match (&self.copy, &self.recorded) {
@@ -64,7 +63,6 @@ impl Found {
     }
 
     /// The record, if it needs no replacement but lacks a copy that could replace it.
-    #[must_use]
     pub fn uncopied(&self, admin_epoch: u32) -> Option<(SystemId, Claim)> {
         let Recorded::Claim(system, claim) = &self.recorded else { return None };
         let is_copied = self.copy.as_ref().is_some_and(|(_, of, copy)| (of, copy) == (system, claim))

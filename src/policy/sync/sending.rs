@@ -102,20 +102,17 @@ pub enum Connection<'a> {
 
 impl Look {
     /// The setting, if it is the agent's.
-    #[must_use]
     pub fn setting(&self) -> Option<StandbyNames> {
         self.names.parse().ok().filter(|_| self.is_managed)
     }
 
     /// Whether the setting is the agent's, and not empty.
-    #[must_use]
     pub fn makes_commits_wait(&self) -> bool {
         self.setting().is_some_and(|setting| setting.count > 0)
     }
 
     /// Whether a sender that the setting does not name still takes itself to be named. Only a sender updates its
     /// priority (`SyncRepInitConfig` in syncrep.c), so under `FIRST` one that hangs keeps its place and holds up commits.
-    #[must_use]
     pub fn has_stale_sender(&self) -> bool {
         let names = self.setting().map(|setting| setting.names).unwrap_or_default();
         let is_meant = |sender: &Sender| names.iter().any(|node| sender.name.eq_ignore_ascii_case(node.as_str()));
@@ -123,7 +120,6 @@ impl Look {
     }
 
     /// What is connected under this node's name.
-    #[must_use]
     pub fn connection(&self, node: &NodeName) -> Connection<'_> {
         let namesakes = self.senders.iter().filter(|sender| sender.name.eq_ignore_ascii_case(node.as_str()));
         match namesakes.filter(|sender| sender.sends()).collect::<Vec<_>>()[..] {
@@ -137,13 +133,11 @@ impl Look {
 
     /// Whether a node's standby may have two senders. A connection that died with a node or with a move of the address
     /// lingers for `wal_sender_timeout`. It would pass for a second receiver, and under `first` commits may wait for it.
-    #[must_use]
     pub fn has_twins(&self, nodes: &[NodeName]) -> bool {
         self.twins(nodes).next().is_some()
     }
 
     /// The senders whose twin has since been told of more WAL: their standby has connected anew.
-    #[must_use]
     pub fn superseded(&self, nodes: &[NodeName]) -> Vec<&Sender> {
         let is_silent = |old: &Sender, new: &Sender| {
             old.replied.zip(new.replied).is_some_and(|(before, at)| at.saturating_sub(before) >= SILENCE_MS)
@@ -159,7 +153,6 @@ impl Look {
 
     /// How far as many standbys as the setting waits for have flushed the WAL, and one has replayed it. A position
     /// that is only flushed may lie inside a record, and so beyond the end of WAL in a standby's files.
-    #[must_use]
     pub fn confirmed_end(&self) -> Option<Lsn> {
         let setting = self.setting()?;
         let ends = setting.names.iter().filter_map(|node| self.sender(node)?.replayed);
@@ -167,14 +160,12 @@ impl Look {
     }
 
     /// Whether a receiver of this node's name reports WAL that this primary cannot have sent, which is of another timeline.
-    #[must_use]
     pub fn claims_too_much(&self, node: &NodeName) -> bool {
         let is_nodes = |sender: &&Sender| sender.name.eq_ignore_ascii_case(node.as_str());
         self.end.is_some() && self.senders.iter().filter(is_nodes).any(|it| it.flushed > self.end || it.is_outrun())
     }
 
     /// The sender of this node's standby.
-    #[must_use]
     pub fn sender(&self, node: &NodeName) -> Option<&Sender> {
         match self.connection(node) {
             Connection::One(sender) => Some(sender),
@@ -183,27 +174,23 @@ impl Look {
     }
 
     /// Those of `nodes` whose standby has flushed the WAL up to `end`.
-    #[must_use]
     pub fn holders(&self, nodes: &[NodeName], end: Lsn) -> Nodes {
         let holds = |node: &&NodeName| self.sender(node).is_some_and(|sender| sender.flushed >= Some(end));
         nodes.iter().filter(holds).cloned().collect()
     }
 
     /// How many senders PostgreSQL counts for a commit at this position, whoever their receivers are.
-    #[must_use]
     pub fn confirmations(&self, commit: Lsn) -> usize {
         self.senders.iter().filter(|sender| sender.is_named && sender.flushed >= Some(commit)).count()
     }
 
     /// Up to where a standby has done what commits wait for. Its replay counts only if the server's own configuration
     /// asks for that: any session can, and can hold up the replay, too.
-    #[must_use]
     pub fn progress(&self, sender: &Sender) -> Option<Lsn> {
         if self.awaits_replay { sender.replayed } else { sender.flushed }
     }
 
     /// Whether the standbys have done what a commit at this position waits for.
-    #[must_use]
     pub fn has_copies(&self, setting: &StandbyNames, commit: Lsn) -> bool {
         let senders = setting.names.iter().filter_map(|node| self.sender(node));
         let streaming = senders.filter(|sender| sender.state == SenderState::Streaming);
@@ -214,7 +201,6 @@ impl Look {
     }
 
     /// Whether enough standbys of the setting are connected to confirm a commit.
-    #[must_use]
     pub fn can_confirm(&self, setting: &StandbyNames) -> bool {
         self.holders(&setting.names, Lsn(0)).len() >= setting.count
     }
@@ -225,7 +211,6 @@ impl Look {
     /// Only senders that take themselves to be named release commits, and only by each other's positions. So all of them
     /// must be in the setting. If it waits for several, each must also have dropped a lower count: a sender reads the
     /// configuration before it reads replies (`WalSndLoop` in walsender.c), so a new reply shows that.
-    #[must_use]
     pub fn confirmation(&self, setting: &StandbyNames, barrier: &Look) -> Option<Nodes> {
         let holders = self.holders(&setting.names, barrier.end?);
         let is_settled = |sender: &Sender| {
@@ -323,7 +308,6 @@ impl Waits {
 }
 
 /// Whether `span` has passed between two times in milliseconds.
-#[must_use]
 pub fn has_lasted(since: u64, span: Duration, now: u64) -> bool {
     Duration::from_millis(now.saturating_sub(since)) >= span
 }

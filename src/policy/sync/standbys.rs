@@ -83,7 +83,6 @@ pub struct Track {
 
 impl Track {
     /// Takes in a look at the time `now`. What has changed may have done so as early as `since`.
-    #[must_use]
     pub fn after(before: Option<&Track>, node: &NodeName, look: &Look, (since, now): (u64, u64)) -> Track {
         let (sender, end) = (look.sender(node), look.end.unwrap_or(Lsn(0)));
         let mut track = before.cloned().unwrap_or(Track { since: now, ..Track::default() });
@@ -119,7 +118,6 @@ impl Track {
     }
 
     /// Whether to find out if the receiver is this node's standby.
-    #[must_use]
     pub fn has_question(&self, now: u64) -> bool {
         self.sender.is_some() && self.identity.has_question(self.since, now)
     }
@@ -166,7 +164,6 @@ impl Out {
     }
 
     /// Whether it must not be named even when nobody else is left.
-    #[must_use]
     pub fn forbids_naming(&self) -> bool {
         matches!(self, Out::Excluded | Out::Doubtful(_) | Out::Disowned(_) | Out::Diverged)
     }
@@ -203,7 +200,6 @@ pub struct Facts<'a> {
 }
 
 /// Decides for all standbys.
-#[must_use]
 pub fn judge(facts: Facts<'_>) -> Standings {
     let mut standings = facts.tracks.iter().map(|(node, track)| (node.clone(), standing(node, track, facts))).collect();
     if counting(&standings).len() < facts.wish.standbys {
@@ -231,13 +227,11 @@ pub fn judge(facts: Facts<'_>) -> Standings {
 }
 
 /// The standbys that count.
-#[must_use]
 pub fn counting(standings: &Standings) -> Nodes {
     standings.iter().filter(|(_, out)| out.is_none()).map(|(node, _)| node.clone()).collect()
 }
 
 /// Whether fewer of the setting's standbys count than it waits for.
-#[must_use]
 pub fn are_too_few(setting: &StandbyNames, standings: &Standings) -> bool {
     counting(standings).iter().filter(|node| setting.names.contains(node)).count() < setting.count
 }
@@ -336,19 +330,16 @@ pub struct IdentityAnswer<'a> {
 
 impl Identity {
     /// What is left when the sender is a new one, or the node's instance is. A copy reconnects, too.
-    #[must_use]
     pub fn renewed(self) -> Identity {
         if self.is_disowned() { self } else { Identity::default() }
     }
 
     /// Whether the receiver is something else than the node's standby.
-    #[must_use]
     pub fn is_disowned(&self) -> bool {
         self.verdict == IdentityVerdict::Disowned
     }
 
     /// Whether to ask about a sender that exists `since` then.
-    #[must_use]
     pub fn has_question(&self, since: u64, now: u64) -> bool {
         match (self.verdict, &self.asked) {
             (IdentityVerdict::Disowned, _) => true,

@@ -58,9 +58,6 @@ pub struct Wish {
 impl Wish {
     /// The wish in this mode; `None` for `sync=off`. The default stands in for a malformed detail: a typing error
     /// must not leave commits waiting for a standby that is gone.
-    ///
-    /// # Errors
-    /// When a default is malformed.
     pub fn of(mode: SyncMode, parameters: &Parameters) -> Result<Option<Wish>, Failure> {
         let is_strict = match mode {
             SyncMode::Off => return Ok(None),
@@ -77,13 +74,11 @@ impl Wish {
     }
 
     /// Whether somebody has set `sync` to `on` or `strict`. Only then does an obstacle to it fail a start.
-    #[must_use]
     pub fn is_demanded(parameters: &Parameters) -> bool {
         matches!(parameters.sync(), Ok(Some(SyncMode::On | SyncMode::Strict)))
     }
 
     /// The complaint about a malformed detail.
-    #[must_use]
     pub fn complaint(parameters: &Parameters) -> Option<String> {
         let failure =
             parameters.sync_standbys().err().or(parameters.sync_method().err()).or(parameters.sync_timeout().err());
@@ -108,7 +103,6 @@ pub fn in_order<'a>(
 
 /// The setting for a running primary. `eligible` are all standbys that may be named, in order; `counting` are those of
 /// them that can confirm commits now.
-#[must_use]
 pub fn target(wish: &Wish, eligible: &[NodeName], counting: &Nodes, named: &[NodeName]) -> StandbyNames {
     let those = |is_meant: &dyn Fn(&NodeName) -> bool| -> Vec<_> {
         eligible.iter().filter(|node| is_meant(node)).cloned().collect()
@@ -124,7 +118,6 @@ pub fn target(wish: &Wish, eligible: &[NodeName], counting: &Nodes, named: &[Nod
 /// as flushed (`WalReceiverMain`), and its sender compares no timelines before it releases commits. A voter with a long
 /// replay ahead is left out too: it connects only after that, and commits would wait for it meanwhile. So is one
 /// whose disk stalls: it may have written more than it has flushed and voted.
-#[must_use]
 pub fn trusted(ours: Position, votes: &[(NodeName, Vote)]) -> Nodes {
     let is_ready = |reach: &Reach| !reach.replaying && reach.to_replay <= REPLAY_TOLERANCE && reach.unfit.is_none();
     let is_behind = |vote: &Vote| vote.reach().is_some_and(|reach| reach.end() <= ours.end && is_ready(reach));
@@ -133,7 +126,6 @@ pub fn trusted(ours: Position, votes: &[(NodeName, Vote)]) -> Nodes {
 
 /// The setting under which a candidate may begin to take writes, naming only [`trusted`] nodes; `None` if the agent has
 /// no say in it. A record binds even under `sync=off`, until a primary has removed it.
-#[must_use]
 pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, trusted: &Nodes) -> Option<StandbyNames> {
     let alone = wish.map(|_| Claim::alone(candidate));
     let claim = known.recorded.claim().or(alone.as_ref())?;
@@ -154,22 +146,22 @@ pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, tr
 }
 
 /// A setting that names no node, so that no commit is acknowledged.
-pub(crate) const WAITS_FOR_EVER: StandbyNames = StandbyNames { method: SyncMethod::Any, count: 1, names: Vec::new() };
+pub const WAITS_FOR_EVER: StandbyNames = StandbyNames { method: SyncMethod::Any, count: 1, names: Vec::new() };
 
 /// The setting of a standby, given the one `for_promotion`. It is never empty, since somebody may promote the server by
 /// hand.
-pub(crate) fn while_standby(for_promotion: Option<StandbyNames>) -> StandbyNames {
+pub fn while_standby(for_promotion: Option<StandbyNames>) -> StandbyNames {
     for_promotion.filter(|names| names.count > 0).unwrap_or(WAITS_FOR_EVER)
 }
 
 /// Whether a server that takes no new setting may be promoted with the `present` one: whatever that acknowledges, the
 /// `wanted` one would acknowledge too.
-pub(crate) fn is_as_strict(present: &StandbyNames, wanted: &StandbyNames) -> bool {
+pub fn is_as_strict(present: &StandbyNames, wanted: &StandbyNames) -> bool {
     wanted.count == 0 || (present.count >= wanted.count && present.names.iter().all(|it| wanted.names.contains(it)))
 }
 
 /// Whether commits depend on a standby that does not stream, while so many others do.
-pub(crate) fn is_needed(wish: &Wish, rank: Option<&Rank>, others_streaming: usize) -> bool {
+pub fn is_needed(wish: &Wish, rank: Option<&Rank>, others_streaming: usize) -> bool {
     rank != Some(&Rank::Excluded) && others_streaming < wish.standbys
 }
 
@@ -185,7 +177,6 @@ pub enum Gate {
 }
 
 /// Decides for a candidate at `ours`, by the votes of the others. Where its `oldest` WAL begins is asked only if needed.
-#[must_use]
 pub fn gate(claim: &Claim, ours: Position, votes: &[(NodeName, Vote)], oldest: impl FnOnce() -> Option<Lsn>) -> Gate {
     let known = votes.iter().filter_map(|(node, vote)| Some((node, vote.reach()?)));
     let needed = (claim.copies - 1).saturating_sub(known.clone().filter(|(_, reach)| reach.position >= ours).count());
@@ -201,7 +192,6 @@ pub fn gate(claim: &Claim, ours: Position, votes: &[(NodeName, Vote)], oldest: i
 
 /// Whether a voter streams from the candidate before the promotion. Only on a common timeline can that lead it nowhere
 /// else, should another node be promoted after all.
-#[must_use]
 pub fn attaches(own: &Vote, candidate: &Vote) -> bool {
     own.reach().zip(candidate.reach()).is_some_and(|(ours, theirs)| {
         ours.position.timeline == theirs.position.timeline && ours.position <= theirs.position
@@ -222,7 +212,6 @@ pub struct Known {
 
 impl Known {
     /// From all that is on record.
-    #[must_use]
     pub fn of(durable: &Durable) -> Self {
         Known { recorded: durable.claim.clone(), nodes: durable.nodes.clone(), ranks: durable.ranks.clone() }
     }

@@ -43,7 +43,6 @@ pub struct Outcome {
 
 impl Outcome {
     /// Why the primary is degraded. The text changes only when the cause does.
-    #[must_use]
     pub fn complaint(&self) -> Option<String> {
         let (own, wanted) = (&self.own, self.wish.standbys);
         let others = self.problem.clone().unwrap_or_else(|| self.absentees());
@@ -70,7 +69,6 @@ impl Outcome {
     }
 
     /// The state and the reason, given those of the primary without regard to synchronous commits.
-    #[must_use]
     pub fn condition(&self, plain: Option<Condition>, warning: Option<String>) -> Condition {
         let possible = self.standings.values().filter(|out| **out != Some(Out::Excluded)).count();
         let mut state = InstanceState::from(if self.commits_wait() {
@@ -91,13 +89,11 @@ impl Outcome {
     }
 
     /// Whether commits are held up.
-    #[must_use]
     pub fn commits_wait(&self) -> bool {
         self.waits_for().is_some()
     }
 
     /// Whether further steps may let these voters cover the record.
-    #[must_use]
     pub fn may_yet_be_covered(&self, voters: &Nodes) -> bool {
         let is_covered = self.claim.as_ref().is_some_and(|claim| covers(voters, claim));
         self.problem.is_some() || !(is_covered || self.connected.is_empty() || self.commits_wait())
@@ -135,7 +131,6 @@ impl Outcome {
 }
 
 /// A standby that does not count, and why.
-#[must_use]
 pub fn absentee(node: &NodeName, out: &Out) -> String {
     let why = match out {
         Out::Excluded => "excluded by its attribute",
@@ -218,7 +213,8 @@ mod tests {
             (strict, "commits wait", Some("sync=strict needs 1 of a")),
             (cancelled, "commits wait, waits cancelled", Some("cancelled commits are visible")),
         ] {
-            let Condition { words: found, degraded, .. } = outcome.condition(None, None);
+            let Condition { state, degraded, .. } = outcome.condition(None, None);
+            let found = state.to_string();
             assert_eq!(found, format!("primary, {words}"));
             assert_eq!(
                 degraded.as_ref().map(|text| text.contains(reason.unwrap())),

@@ -27,22 +27,20 @@ pub struct Zones {
 
 impl Zones {
     /// From the values of this node attribute. An empty one is no zone.
-    #[must_use]
     pub fn new(attribute: &str, values: impl IntoIterator<Item = (NodeName, String)>) -> Self {
         let values = values.into_iter().map(|(node, zone)| (node, zone.trim().to_owned()));
         Zones { attribute: attribute.to_owned(), of: values.filter(|(_, zone)| !zone.is_empty()).collect() }
     }
 
-    pub(crate) fn attribute(&self) -> &str {
+    pub fn attribute(&self) -> &str {
         &self.attribute
     }
 
-    pub(crate) fn of(&self, node: &NodeName) -> Option<&str> {
+    pub fn of(&self, node: &NodeName) -> Option<&str> {
         self.of.get(node).map(String::as_str)
     }
 
     /// Whether both zones are known, and differ. Case is ignored, as in Pacemaker's rules.
-    #[must_use]
     pub fn are_apart(&self, one: &NodeName, other: &NodeName) -> bool {
         self.of(one).zip(self.of(other)).is_some_and(|(one, other)| !one.eq_ignore_ascii_case(other))
     }
@@ -52,13 +50,11 @@ impl Zones {
     }
 
     /// Whether the other zones have every acknowledged commit, and can elect without the primary's.
-    #[must_use]
     pub fn protect(&self, primary: &NodeName, claim: Option<&Claim>) -> bool {
         claim.is_some_and(|claim| covers(&self.apart_from(primary, &claim.nodes), claim))
     }
 
     /// [`at_promotion`] with zones.
-    #[must_use]
     pub fn at_promotion(&self, own: &NodeName, known: &Known, wish: &Wish, trusted: &Nodes) -> Option<StandbyNames> {
         at_promotion(own, known, Some(wish), &self.apart_from(own, trusted))
             .filter(|setting| wish.is_strict || (1..=setting.names.len()).contains(&setting.count))
@@ -66,18 +62,13 @@ impl Zones {
     }
 
     /// What `gate` decides for the voters of other zones; if they cannot provide the copies, for all voters.
-    pub(crate) fn gate(
-        &self,
-        own: &NodeName,
-        votes: &[(NodeName, Vote)],
-        gate: impl Fn(&[(NodeName, Vote)]) -> Gate,
-    ) -> Gate {
+    pub fn gate(&self, own: &NodeName, votes: &[(NodeName, Vote)], gate: impl Fn(&[(NodeName, Vote)]) -> Gate) -> Gate {
         let apart: Vec<_> = votes.iter().filter(|(node, _)| self.are_apart(own, node)).cloned().collect();
         Some(gate(&apart)).filter(|found| *found != Gate::Unattainable).unwrap_or_else(|| gate(votes))
     }
 
     /// Why the commits may not survive the loss of the primary's zone, if so.
-    pub(crate) fn complaint(&self, primary: &NodeName, claim: Option<&Claim>) -> Option<String> {
+    pub fn complaint(&self, primary: &NodeName, claim: Option<&Claim>) -> Option<String> {
         let name = excerpt(&self.attribute);
         let cause = match self.of(primary).map(excerpt) {
             _ if self.protect(primary, claim) => return None,
@@ -95,7 +86,6 @@ impl Zones {
 }
 
 /// Whether any standby may be named, given those of other zones that count.
-#[must_use]
 pub fn falls_back(wish: &Wish, counting: &Nodes) -> bool {
     !wish.is_strict && counting.is_empty()
 }

@@ -9,46 +9,46 @@ use crate::types::{joined, size};
 
 /// What the running server says about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Database {
+pub struct Database {
     /// The role that `initdb` has made.
-    pub(crate) install_user: String,
+    pub install_user: String,
     /// These three are those of `template0`.
-    pub(crate) encoding: String,
-    pub(crate) collate: String,
-    pub(crate) ctype: String,
+    pub encoding: String,
+    pub collate: String,
+    pub ctype: String,
     /// `datlocprovider` and its locale, from version 15 on.
-    pub(crate) provider: Option<(String, String)>,
-    pub(crate) has_checksums: bool,
+    pub provider: Option<(String, String)>,
+    pub has_checksums: bool,
     /// By `recovery_min_apply_delay`, so its schema may be outdated.
-    pub(crate) is_delayed: bool,
-    pub(crate) segment_size: u64,
-    pub(crate) has_group_access: bool,
+    pub is_delayed: bool,
+    pub segment_size: u64,
+    pub has_group_access: bool,
     /// What the functions and the sessions of all databases load.
-    pub(crate) libraries: BTreeSet<String>,
-    pub(crate) extensions: BTreeSet<String>,
-    pub(crate) logical_slots: Vec<String>,
+    pub libraries: BTreeSet<String>,
+    pub extensions: BTreeSet<String>,
+    pub logical_slots: Vec<String>,
     /// Physical ones that are not the agent's.
-    pub(crate) foreign_slots: Vec<String>,
+    pub foreign_slots: Vec<String>,
     /// A single-user server gives out such OIDs in a new database.
-    pub(crate) tables_with_system_oids: Vec<String>,
-    pub(crate) subscriptions: Vec<String>,
+    pub tables_with_system_oids: Vec<String>,
+    pub subscriptions: Vec<String>,
     /// Those that admit connections.
-    pub(crate) databases: u64,
+    pub databases: u64,
     /// The tables, indexes and the like that users have made.
-    pub(crate) relations: u64,
-    pub(crate) large_objects: u64,
-    pub(crate) analyzed_columns: u64,
+    pub relations: u64,
+    pub large_objects: u64,
+    pub analyzed_columns: u64,
     /// The bytes in `pg_xact` and `pg_multixact`.
-    pub(crate) transaction_status: u64,
+    pub transaction_status: u64,
     /// Indexes for full text search and `pg_trgm`, in databases whose locale is not libc's.
-    pub(crate) text_indexes: Vec<String>,
+    pub text_indexes: Vec<String>,
     /// `max_locks_per_transaction`, unless that is left to its default.
-    pub(crate) chosen_locks: Option<u32>,
+    pub chosen_locks: Option<u32>,
 }
 
 impl Database {
     /// The options with which `initdb` of this version makes a database that `pg_upgrade` accepts.
-    pub(crate) fn initdb_options(&self, major: u32) -> Vec<String> {
+    pub fn initdb_options(&self, major: u32) -> Vec<String> {
         let mut options = vec![
             format!("--username={}", self.install_user),
             format!("--encoding={}", self.encoding),
@@ -76,7 +76,7 @@ impl Database {
 }
 
 /// The first version whose logical slots and subscriptions `pg_upgrade` carries over.
-pub(crate) const KEEPS_LOGICAL_REPLICATION: u32 = 17;
+pub const KEEPS_LOGICAL_REPLICATION: u32 = 17;
 
 /// From so many on, `pg_upgrade` spends seconds on them.
 const MANY_LARGE_OBJECTS: u64 = 10_000;
@@ -84,7 +84,7 @@ const MANY_ANALYZED_COLUMNS: u64 = 10_000;
 const MUCH_TRANSACTION_STATUS: u64 = 256 << 20;
 
 /// The first version whose `pg_upgrade` keeps statistics.
-pub(crate) const KEEPS_STATISTICS: u32 = 18;
+pub const KEEPS_STATISTICS: u32 = 18;
 
 /// The first version whose text search goes by the database's locale provider, and no longer by libc.
 const SEARCHES_BY_PROVIDER: u32 = 18;
@@ -93,7 +93,7 @@ const SEARCHES_BY_PROVIDER: u32 = 18;
 const COUNTS_LOCKS_EXACTLY: u32 = 19;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Obstacle {
+pub enum Obstacle {
     #[error("pg_upgrade fails with PostgreSQL 17.{0} unless max_slot_wal_keep_size is -1; install 17.6 or newer")]
     SlotBound(u32),
     #[error(
@@ -126,7 +126,7 @@ pub(crate) enum Obstacle {
 }
 
 /// `version` is one of the two, as in `17.5`.
-pub(crate) fn of_release(version: &str, slot_bound: &str) -> Result<(), Obstacle> {
+pub fn of_release(version: &str, slot_bound: &str) -> Result<(), Obstacle> {
     match version.strip_prefix("17.").and_then(|minor| minor.parse().ok()) {
         Some(minor @ ..=5) if slot_bound != "-1" => Err(Obstacle::SlotBound(minor)),
         _ => Ok(()),
@@ -134,7 +134,7 @@ pub(crate) fn of_release(version: &str, slot_bound: &str) -> Result<(), Obstacle
 }
 
 /// Refuses what `pg_upgrade` would lose without a word. A delayed standby still has what was removed because of that.
-pub(crate) fn of_contents(database: &Database, old: u32) -> Result<(), Obstacle> {
+pub fn of_contents(database: &Database, old: u32) -> Result<(), Obstacle> {
     if database.is_delayed {
         return Ok(());
     }
@@ -151,13 +151,13 @@ pub(crate) fn of_contents(database: &Database, old: u32) -> Result<(), Obstacle>
 }
 
 /// The settings that may name a file in the old directories.
-pub(crate) const WITH_PATHS: [&str; 7] =
+pub const WITH_PATHS: [&str; 7] =
     ["data_directory", "hba_file", "ident_file", "ssl_cert_file", "ssl_key_file", "ssl_ca_file", "primary_conninfo"];
 
 /// Judges what the two servers would start with. The new database begins at timeline 1 again, so its history files have
 /// the names of the old one's. Only the administrator knows whether a backup program keeps them apart, and says so by
 /// giving the command.
-pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result<(), Obstacle> {
+pub fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result<(), Obstacle> {
     let value = |settings: &Settings, name: &str| settings.get(name).cloned().unwrap_or_default();
     for name in WITH_PATHS {
         if plan.rewritten(value(new, name).as_bytes()) != value(new, name).as_bytes() {
@@ -190,7 +190,7 @@ pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result
 }
 
 /// What the administrator should know before the question.
-pub(crate) fn cautions(database: &Database, plan: &Plan) -> Vec<String> {
+pub fn cautions(database: &Database, plan: &Plan) -> Vec<String> {
     let mut cautions = Vec::new();
     if !database.logical_slots.is_empty() {
         let slots = joined(&database.logical_slots, ", ");
@@ -232,18 +232,18 @@ pub(crate) fn cautions(database: &Database, plan: &Plan) -> Vec<String> {
 }
 
 /// The caution about the settings of a node that the new version does not know.
-pub(crate) fn of_unknown_settings(names: &[String], plan: &Plan) -> Option<String> {
+pub fn of_unknown_settings(names: &[String], plan: &Plan) -> Option<String> {
     let (to, list) = (plan.new.major, joined(names, ", "));
     (!names.is_empty()).then(|| format!("PostgreSQL {to} does not know these settings, which become comments: {list}"))
 }
 
 /// The outage to expect: the rehearsal, and what Pacemaker takes to stop and start the instances.
-pub(crate) fn expected_outage(rehearsal: Duration) -> Duration {
+pub fn expected_outage(rehearsal: Duration) -> Duration {
     rehearsal + Duration::from_secs(4)
 }
 
 /// The shortest `pgbouncer_timeout` with which clients are held. A pause that ends too early only delays their errors.
-pub(crate) fn pause_needed(rehearsal: Duration) -> Duration {
+pub fn pause_needed(rehearsal: Duration) -> Duration {
     expected_outage(rehearsal) * 3 / 2
 }
 

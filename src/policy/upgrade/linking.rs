@@ -21,26 +21,26 @@ use crate::types::{ControlState, NodeName};
 
 /// The old database at its last checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct End {
-    pub(crate) system: u64,
-    pub(crate) timeline: u32,
-    pub(crate) checkpoint: u64,
-    pub(crate) has_checksums: bool,
+pub struct End {
+    pub system: u64,
+    pub timeline: u32,
+    pub checkpoint: u64,
+    pub has_checksums: bool,
 }
 
 /// A table or index that the primary has linked. The names are those of its first file, below the data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Relation {
-    pub(crate) old: String,
-    pub(crate) new: String,
+pub struct Relation {
+    pub old: String,
+    pub new: String,
     /// The bytes of its main fork.
-    pub(crate) size: u64,
+    pub size: u64,
     /// The same without the pages of zeros at its end.
-    pub(crate) used: u64,
+    pub used: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Doubt {
+pub enum Doubt {
     #[error("its old directory is of another database, or differs in data checksums")]
     OtherDatabase,
     #[error("its old server was not shut down cleanly")]
@@ -54,7 +54,7 @@ pub(crate) enum Doubt {
 }
 
 /// The standby that is most likely to meet rule 3, and that a failover would promote.
-pub(crate) fn best_standby(overview: &Overview) -> Option<&NodeName> {
+pub fn best_standby(overview: &Overview) -> Option<&NodeName> {
     let is_delayed = |member: &Member| overview.server(&member.name).is_some_and(|server| server.delay.is_some());
     let able =
         overview.status.members.iter().filter(|it| overview.streams(it) && !overview.is_paused(it) && !is_delayed(it));
@@ -62,7 +62,7 @@ pub(crate) fn best_standby(overview: &Overview) -> Option<&NodeName> {
 }
 
 /// Rules 2 and 3.
-pub(crate) fn of_standby(primary: &End, own: &End, state: &ControlState) -> Result<(), Doubt> {
+pub fn of_standby(primary: &End, own: &End, state: &ControlState) -> Result<(), Doubt> {
     if own.system != primary.system || own.has_checksums != primary.has_checksums {
         Err(Doubt::OtherDatabase)
     } else if *state != ControlState::ShutDownInRecovery {
@@ -75,7 +75,7 @@ pub(crate) fn of_standby(primary: &End, own: &End, state: &ControlState) -> Resu
 }
 
 /// Rule 4. `own` is the size of the standby's main fork.
-pub(crate) fn of_relation(relation: &Relation, own: Option<u64>) -> Result<(), Doubt> {
+pub fn of_relation(relation: &Relation, own: Option<u64>) -> Result<(), Doubt> {
     match own {
         None => Err(Doubt::Lacks(relation.old.clone())),
         Some(own) if (relation.used..=relation.size).contains(&own) => Ok(()),
@@ -84,7 +84,7 @@ pub(crate) fn of_relation(relation: &Relation, own: Option<u64>) -> Result<(), D
 }
 
 /// Splits the name of a relation's file, such as `base/5/16385_vm.1`, into that of its first file and the rest.
-pub(crate) fn relation_and_suffix(name: &str) -> Option<(&str, &str)> {
+pub fn relation_and_suffix(name: &str) -> Option<(&str, &str)> {
     let begin = name.rfind('/')? + 1;
     let digits = name[begin..].bytes().take_while(u8::is_ascii_digit).count();
     let (relation, suffix) = name.split_at(begin + digits);
@@ -95,7 +95,7 @@ pub(crate) fn relation_and_suffix(name: &str) -> Option<(&str, &str)> {
 }
 
 /// The number of this file among those of a main fork.
-pub(crate) fn main_segment(suffix: &str) -> Option<u32> {
+pub fn main_segment(suffix: &str) -> Option<u32> {
     if suffix.is_empty() { Some(0) } else { suffix.strip_prefix('.')?.parse().ok() }
 }
 

@@ -6,16 +6,16 @@ use crate::types::joined;
 
 /// A list of objects or a log that `pg_upgrade` has written. Of a long log it has the beginning and the end.
 #[derive(Debug)]
-pub(crate) struct Report {
-    pub(crate) name: String,
-    pub(crate) text: String,
+pub struct Report {
+    pub name: String,
+    pub text: String,
 }
 
 const LISTED: usize = 12;
 const LONGEST: usize = 700;
 
 /// The cause of a failure, with the databases and objects.
-pub(crate) fn failure(output: &str, reports: &[Report]) -> String {
+pub fn failure(output: &str, reports: &[Report]) -> String {
     let mut lines: Vec<_> =
         output.lines().rev().take_while(|line| !line.ends_with(" ok")).map(without_options).collect();
     lines.reverse();
@@ -36,7 +36,7 @@ fn without_options(line: &str) -> &str {
 }
 
 /// What a run that has succeeded warns of.
-pub(crate) fn warnings(output: &str, reports: &[Report]) -> Vec<String> {
+pub fn warnings(output: &str, reports: &[Report]) -> Vec<String> {
     let ends_step = |line: &str| [" ok", " warning", " notice"].iter().any(|verdict| line.ends_with(verdict));
     let lines: Vec<_> = output.lines().map(str::trim_end).collect();
     let mut warnings = Vec::new();
@@ -52,7 +52,7 @@ pub(crate) fn warnings(output: &str, reports: &[Report]) -> Vec<String> {
 }
 
 /// The first error about a file or a locale in the output of a verbose `psql`. A locale has no SQLSTATE of its own.
-pub(crate) fn missing_file(output: &str) -> Option<&str> {
+pub fn missing_file(output: &str) -> Option<&str> {
     let mut errors = output.lines().filter_map(|line| line.split_once("ERROR:  ")?.1.split_once(": "));
     let is_of_locale = |text: &str| {
         ["collation \"", "could not create locale", "invalid locale"].iter().any(|it| text.starts_with(it))

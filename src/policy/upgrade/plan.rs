@@ -12,22 +12,22 @@ use crate::types::NodeName;
 
 /// The parameters that depend on the major version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Layout {
-    pub(crate) major: u32,
-    pub(crate) bindir: PathBuf,
-    pub(crate) pgdata: PathBuf,
-    pub(crate) datadir: Option<PathBuf>,
-    pub(crate) start_opts: String,
-    pub(crate) settings: String,
+pub struct Layout {
+    pub major: u32,
+    pub bindir: PathBuf,
+    pub pgdata: PathBuf,
+    pub datadir: Option<PathBuf>,
+    pub start_opts: String,
+    pub settings: String,
 }
 
 impl Layout {
-    pub(crate) fn of(major: u32, parameters: &Parameters) -> Self {
+    pub fn of(major: u32, parameters: &Parameters) -> Self {
         let Parameters { bindir, pgdata, datadir, start_opts, settings, .. } = parameters.clone();
         Layout { major, bindir, pgdata, datadir, start_opts, settings }
     }
 
-    pub(crate) fn applied_to(&self, parameters: &Parameters) -> Parameters {
+    pub fn applied_to(&self, parameters: &Parameters) -> Parameters {
         let (Layout { bindir, pgdata, datadir, start_opts, settings, .. }, mut changed) =
             (self.clone(), parameters.clone());
         changed.bindir = bindir;
@@ -38,12 +38,12 @@ impl Layout {
         changed
     }
 
-    pub(crate) fn data(&self) -> &Path {
+    pub fn data(&self) -> &Path {
         self.datadir.as_deref().unwrap_or(&self.pgdata)
     }
 
     /// The directory of `postgresql.conf`, if that is outside of the data directory.
-    pub(crate) fn configuration(&self) -> Option<PathBuf> {
+    pub fn configuration(&self) -> Option<PathBuf> {
         let file = self.applied_to(&Parameters::read(|_| None)).config_file();
         if file.starts_with(self.data()) { None } else { file.parent().map(Path::to_owned) }
     }
@@ -62,23 +62,23 @@ impl Layout {
 
 /// What all nodes are told.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// Tells it from that of any other command.
-    pub(crate) id: u64,
-    pub(crate) old: Layout,
-    pub(crate) new: Layout,
+    pub id: u64,
+    pub old: Layout,
+    pub new: Layout,
     /// The node that runs `pg_upgrade`. A standby site has none.
-    pub(crate) primary: Option<String>,
+    pub primary: Option<String>,
     /// The standby that may link its own files. The others keep theirs whole, as the way back.
-    pub(crate) linker: Option<String>,
+    pub linker: Option<String>,
     /// The settings that the administrator has given for the new version.
-    pub(crate) given: Vec<(String, String)>,
+    pub given: Vec<(String, String)>,
 }
 
 /// How a node gets the new database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Method {
+pub enum Method {
     Upgrade,
     /// And clone, in any doubt.
     Link,
@@ -87,7 +87,7 @@ pub(crate) enum Method {
 
 impl Plan {
     /// A plan that no node takes part in yet. `bindir` and `data` are those of the new version.
-    pub(crate) fn new(old: Layout, major: u32, bindir: PathBuf, data: PathBuf) -> Self {
+    pub fn new(old: Layout, major: u32, bindir: PathBuf, data: PathBuf) -> Self {
         let configuration = old.configuration().map(|directory| successor(&directory, old.major, major));
         let mut paths = vec![(old.data().to_owned(), data.clone())];
         paths.extend(old.configuration().zip(configuration));
@@ -103,7 +103,7 @@ impl Plan {
         Plan { id: 0, old, new, primary: None, linker: None, given: Vec::new() }
     }
 
-    pub(crate) fn method(&self, node: &NodeName) -> Method {
+    pub fn method(&self, node: &NodeName) -> Method {
         if self.primary.as_deref() == Some(node.as_str()) {
             Method::Upgrade
         } else if self.linker.as_deref() == Some(node.as_str()) {
@@ -114,13 +114,13 @@ impl Plan {
     }
 
     /// The parameters that change, with their new values.
-    pub(crate) fn changes(&self) -> Vec<(&'static str, String)> {
+    pub fn changes(&self) -> Vec<(&'static str, String)> {
         let old = self.old.values();
         self.new.values().into_iter().filter(|pair| !old.contains(pair)).collect()
     }
 
     /// A configuration file or a value with the new paths. It may be in any encoding.
-    pub(crate) fn rewritten(&self, text: &[u8]) -> Vec<u8> {
+    pub fn rewritten(&self, text: &[u8]) -> Vec<u8> {
         let mut paths = vec![(self.old.data().to_owned(), self.new.data().to_owned())];
         paths.extend(self.old.configuration().zip(self.new.configuration()));
         // Debian also has the version in `cluster_name` and `external_pid_file`.
@@ -136,7 +136,7 @@ impl Plan {
 }
 
 /// The path for the new version: with its number in the last place that has the old one, or else beside the old path.
-pub(crate) fn successor(path: &Path, old: u32, new: u32) -> PathBuf {
+pub fn successor(path: &Path, old: u32, new: u32) -> PathBuf {
     let text = path.components().collect::<PathBuf>().display().to_string();
     let number = old.to_string();
     let is_digit = |character: char| character.is_ascii_digit();
@@ -149,7 +149,7 @@ pub(crate) fn successor(path: &Path, old: u32, new: u32) -> PathBuf {
 }
 
 /// The same within one directory, and so on one file system.
-pub(crate) fn sibling(path: &Path, old: u32, new: u32) -> PathBuf {
+pub fn sibling(path: &Path, old: u32, new: u32) -> PathBuf {
     path.with_file_name(successor(Path::new(path.file_name().unwrap_or_default()), old, new))
 }
 
@@ -179,10 +179,10 @@ fn replace_paths(text: &[u8], paths: &[(PathBuf, PathBuf)]) -> Vec<u8> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+pub mod tests {
     use super::*;
 
-    pub(crate) fn plan_for(values: &[(&str, &str)]) -> Plan {
+    pub fn plan_for(values: &[(&str, &str)]) -> Plan {
         let parameters = Parameters::read(|name| values.iter().find(|it| it.0 == name).map(|it| it.1));
         let old = Layout::of(15, &parameters);
         let data = successor(old.data(), 15, 17);

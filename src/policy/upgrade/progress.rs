@@ -25,18 +25,18 @@ use crate::policy::overview::pacemaker::{Member, Status};
 use crate::types::{NodeName, Role, Timeline};
 
 /// The meta attribute of an unfinished upgrade.
-pub(crate) const UPGRADE: &str = "pgbaton-upgrade";
+pub const UPGRADE: &str = "pgbaton-upgrade";
 
 /// Its value: `<node> <version> <stage>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Unfinished {
-    pub(crate) node: NodeName,
-    pub(crate) to: u32,
-    pub(crate) stage: Stage,
+pub struct Unfinished {
+    pub node: NodeName,
+    pub to: u32,
+    pub stage: Stage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub enum Stage {
     Begun,
     Committed,
     /// The node is that of the rollback.
@@ -54,7 +54,7 @@ impl Stage {
 }
 
 impl Unfinished {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let [node, to, stage] = text.split(' ').collect::<Vec<_>>()[..] else { return None };
         let stage = [Stage::Begun, Stage::Committed, Stage::RollingBack].into_iter().find(|it| it.word() == stage)?;
         Some(Unfinished { node: node.parse().ok()?, to: to.parse().ok()?, stage })
@@ -70,7 +70,7 @@ impl fmt::Display for Unfinished {
 /// What has happened to a node's old data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Phase {
+pub enum Phase {
     /// Nothing.
     Prepared,
     /// Nothing, and its primary is about to be stopped.
@@ -89,7 +89,7 @@ pub(crate) enum Phase {
 
 impl Phase {
     /// Whether the agent may start a server with the old paths.
-    pub(crate) fn allows_old_server(self) -> bool {
+    pub fn allows_old_server(self) -> bool {
         match self {
             Phase::Prepared | Phase::Stopping | Phase::Emptied => true,
             Phase::Upgrading | Phase::Upgraded | Phase::SetAside | Phase::PuttingBack => false,
@@ -99,21 +99,21 @@ impl Phase {
 
 /// What a command finds.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Facts<'a> {
-    pub(crate) here: &'a NodeName,
-    pub(crate) unfinished: Option<&'a Unfinished>,
+pub struct Facts<'a> {
+    pub here: &'a NodeName,
+    pub unfinished: Option<&'a Unfinished>,
     /// Whether the node of that upgrade is in the cluster, or may still run.
-    pub(crate) is_its_node_present: bool,
+    pub is_its_node_present: bool,
     /// Whether `target-role` keeps all instances stopped. `pcs resource enable` removes that of an upgrade too.
-    pub(crate) is_held: bool,
+    pub is_held: bool,
     /// The marker beside the data directory that the resource names, with the version that it leads to. That of an
     /// upgrade which was rolled back does not count.
-    pub(crate) marker: Option<(Phase, u32)>,
+    pub marker: Option<(Phase, u32)>,
 }
 
 /// What `--to` does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Begin,
     /// Run `pg_upgrade` unless that has succeeded, and commit.
     GoOn,
@@ -123,7 +123,7 @@ pub(crate) enum Step {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error("an upgrade to {0} is unfinished; give that version")]
     OtherVersion(u32),
     #[error("the upgrade is on {0}; go on there, or cancel it there")]
@@ -138,7 +138,7 @@ pub(crate) enum Refusal {
     RollingBack,
 }
 
-pub(crate) fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
+pub fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
     match (facts.unfinished, facts.marker) {
         (Some(upgrade), _) if upgrade.stage == Stage::RollingBack => Err(Refusal::RollingBack),
         (Some(upgrade), _) if upgrade.to != to => Err(Refusal::OtherVersion(upgrade.to)),
@@ -157,7 +157,7 @@ pub(crate) fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
     }
 }
 
-pub(crate) fn permit_cancel(facts: &Facts<'_>) -> Result<(), Refusal> {
+pub fn permit_cancel(facts: &Facts<'_>) -> Result<(), Refusal> {
     match (facts.unfinished, facts.marker) {
         (Some(upgrade), _) if upgrade.stage == Stage::RollingBack => Err(Refusal::RollingBack),
         (Some(upgrade), _) if upgrade.stage == Stage::Committed => Err(Refusal::Committed(upgrade.to)),
@@ -170,7 +170,7 @@ pub(crate) fn permit_cancel(facts: &Facts<'_>) -> Result<(), Refusal> {
 }
 
 /// A node that is promoted, or follows a primary.
-pub(crate) fn serving(status: &Status) -> Option<&NodeName> {
+pub fn serving(status: &Status) -> Option<&NodeName> {
     let serves = |member: &&Member| match member.role {
         Some(Role::Primary) => true,
         Some(Role::Standby) => member.instance_state().is_some_and(|state| state.is_streaming()),
@@ -180,7 +180,7 @@ pub(crate) fn serving(status: &Status) -> Option<&NodeName> {
 }
 
 /// Whether this stopped node was the last primary. A promotion may have come between the last look and the stop.
-pub(crate) fn has_last_commits(durable: &Durable, node: &NodeName, timeline: Timeline) -> bool {
+pub fn has_last_commits(durable: &Durable, node: &NodeName, timeline: Timeline) -> bool {
     let is_on_record = durable.record.as_ref().is_some_and(|record| record.primary == *node);
     is_on_record && durable.final_positions.iter().all(|(_, position, _)| position.timeline <= timeline)
 }

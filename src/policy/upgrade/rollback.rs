@@ -21,29 +21,29 @@ use crate::types::{NodeName, Timeline};
 
 /// What the commit puts on record for a rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct WayBack {
+pub struct WayBack {
     /// The ID of the plan.
-    pub(crate) plan: u64,
-    pub(crate) from: u32,
-    pub(crate) to: u32,
+    pub plan: u64,
+    pub from: u32,
+    pub to: u32,
     /// The time of the commit, in seconds since 1970.
-    pub(crate) at: u64,
+    pub at: u64,
     /// The nodes that were to be cloned, and so keep the old data whole.
-    pub(crate) whole_on: Vec<String>,
+    pub whole_on: Vec<String>,
     /// The texts of the old database's record, of its primary's final position, and of its synchronous commits.
-    pub(crate) record: String,
-    pub(crate) final_position: Option<String>,
-    pub(crate) claim: Option<String>,
+    pub record: String,
+    pub final_position: Option<String>,
+    pub claim: Option<String>,
     /// The new version has got unlogged tables to keep. So it may take writes on its first timeline, without a promotion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_unlogged: bool,
+    pub has_unlogged: bool,
     /// It tells a node that returns later that the old paths are meant, and not those of an outdated CIB.
-    pub(crate) is_rolled_back: bool,
+    pub is_rolled_back: bool,
 }
 
 /// The new version's database on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NewData {
+pub enum NewData {
     Missing,
     /// On this timeline.
     Unwritten(Timeline),
@@ -52,27 +52,27 @@ pub(crate) enum NewData {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Facts<'a> {
-    pub(crate) here: &'a NodeName,
+pub struct Facts<'a> {
+    pub here: &'a NodeName,
     /// Whether Pacemaker has been let start the new version.
-    pub(crate) was_released: bool,
+    pub was_released: bool,
     /// The promoted node, or else the one on record.
-    pub(crate) last_primary: &'a NodeName,
+    pub last_primary: &'a NodeName,
     /// And not known to have lost its data.
-    pub(crate) is_last_primary_present: bool,
+    pub is_last_primary_present: bool,
     /// The highest that the new version is known to have used. `pg_upgrade` leaves it on the first.
-    pub(crate) timeline: Timeline,
+    pub timeline: Timeline,
     /// See [`WayBack::has_unlogged`].
-    pub(crate) has_unlogged: bool,
+    pub has_unlogged: bool,
     /// A node that is promoted, or follows a primary.
-    pub(crate) serving: Option<&'a NodeName>,
-    pub(crate) new_data_here: NewData,
+    pub serving: Option<&'a NodeName>,
+    pub new_data_here: NewData,
     /// By `--give-up-writes`.
-    pub(crate) are_writes_given_up: bool,
+    pub are_writes_given_up: bool,
     /// Whether this node has it, or another has vouched for it.
-    pub(crate) has_whole_old_data: bool,
+    pub has_whole_old_data: bool,
     /// The other present nodes that should have that.
-    pub(crate) others_with_old_data: Vec<&'a NodeName>,
+    pub others_with_old_data: Vec<&'a NodeName>,
 }
 
 impl Facts<'_> {
@@ -82,14 +82,14 @@ impl Facts<'_> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Loss {
+pub enum Loss {
     Nothing,
     /// Whatever the new version has acknowledged.
     AllSinceCommit,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error(
         "the new version has taken writes, be it only the statistics; to go back without them, add --give-up-writes"
     )]
@@ -111,17 +111,17 @@ pub(crate) enum Refusal {
 }
 
 /// Whether a node is present, and not known to be empty.
-pub(crate) fn may_have_database(status: &Status, node: &NodeName) -> bool {
+pub fn may_have_database(status: &Status, node: &NodeName) -> bool {
     status.member(node.as_str()).is_some_and(|member| member.presence != Presence::Offline && !is_empty(member))
 }
 
 /// Whether its instance waits for a clone, or for the end of one.
-pub(crate) fn is_empty(member: &Member) -> bool {
+pub fn is_empty(member: &Member) -> bool {
     member.role.is_some()
         && member.instance_state().is_some_and(|state| state.may_have_no_server() && !state.is_about_a_rewind())
 }
 
-pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+pub fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     let loss = loss(facts)?;
     // Any other node would refer to this one.
     let is_only_judge =
@@ -135,7 +135,7 @@ pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
 }
 
 /// The same without regard to the old data.
-pub(crate) fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+pub fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     if !facts.was_released {
         return Ok(Loss::Nothing);
     }

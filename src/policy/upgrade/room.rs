@@ -11,12 +11,12 @@ const PER_DATABASE: u64 = 12 << 20;
 const PER_RELATION: u64 = 12 << 10;
 
 /// The bytes of a new data directory.
-pub(crate) fn of_empty_directory(database: &Database) -> u64 {
+pub fn of_empty_directory(database: &Database) -> u64 {
     OF_INITDB + database.segment_size
 }
 
 /// The bytes of the schema in a data directory of each version.
-pub(crate) fn of_rehearsal(database: &Database) -> u64 {
+pub fn of_rehearsal(database: &Database) -> u64 {
     2 * (of_empty_directory(database) + database.databases * PER_DATABASE + database.relations * PER_RELATION)
 }
 

@@ -4,19 +4,19 @@ use serde_json::Value;
 
 /// What is absent is empty.
 #[derive(Debug)]
-pub(crate) struct Record {
-    pub(crate) pid: Option<u32>,
-    pub(crate) level: String,
-    pub(crate) code: String,
-    pub(crate) text: String,
-    pub(crate) detail: String,
-    pub(crate) hint: String,
-    pub(crate) context: String,
-    pub(crate) statement: String,
+pub struct Record {
+    pub pid: Option<u32>,
+    pub level: String,
+    pub code: String,
+    pub text: String,
+    pub detail: String,
+    pub hint: String,
+    pub context: String,
+    pub statement: String,
 }
 
 /// The columns are those of "Using CSV-Format Log Output" in PostgreSQL's manual.
-pub(crate) fn of_csv(row: &str) -> Option<Record> {
+pub fn of_csv(row: &str) -> Option<Record> {
     let mut is_quoted = false;
     let fields = row.split(|c| {
         is_quoted ^= c == '"';
@@ -39,7 +39,7 @@ pub(crate) fn of_csv(row: &str) -> Option<Record> {
     })
 }
 
-pub(crate) fn of_json(line: &str) -> Option<Record> {
+pub fn of_json(line: &str) -> Option<Record> {
     let object: Value = serde_json::from_str(line).ok()?;
     let field = |name: &str| Some(object.get(name)?.as_str()?.to_owned());
     Some(Record {
@@ -55,7 +55,7 @@ pub(crate) fn of_json(line: &str) -> Option<Record> {
 }
 
 /// With `log_error_verbosity = verbose`, the text of a message begins with its SQLSTATE.
-pub(crate) fn without_sqlstate(text: &str) -> &str {
+pub fn without_sqlstate(text: &str) -> &str {
     text.split_once(": ").filter(|(code, _)| is_sqlstate(code)).map_or(text, |(_, text)| text)
 }
 

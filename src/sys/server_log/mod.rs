@@ -3,7 +3,7 @@
 //! The cause goes into exit reasons and attributes, and so into the logs of all nodes. It must therefore quote nothing
 //! that a client has sent.
 
-pub(crate) mod formats;
+pub mod formats;
 
 use formats::Record;
 
@@ -123,12 +123,12 @@ impl Message {
 }
 
 /// The last error in a program's output, with its cause first.
-pub(crate) fn failure(output: &str) -> Option<String> {
+pub fn failure(output: &str) -> Option<String> {
     last_error(&messages(output))
 }
 
 /// The same for the log of a server that may have had clients.
-pub(crate) fn failure_of_server(log: &str) -> Option<String> {
+pub fn failure_of_server(log: &str) -> Option<String> {
     last_error(&of_server(log))
 }
 
@@ -144,7 +144,7 @@ fn last_error(all: &[Message]) -> Option<String> {
 }
 
 /// Why a server has exited by itself, if its log ends with that. An earlier error may be any client's.
-pub(crate) fn cause_of_exit(log: &str) -> Option<String> {
+pub fn cause_of_exit(log: &str) -> Option<String> {
     let all = of_server(log);
     let at = all.iter().rposition(|it| it.is_end_of_process() || it.text.starts_with(ROUTINE[0]))?;
     let is_fatal = |it: &Message| it.text.starts_with("startup process") || it.text.contains("terminated by signal");
@@ -154,7 +154,7 @@ pub(crate) fn cause_of_exit(log: &str) -> Option<String> {
 }
 
 /// For a log without an error: the end of a process, else what was printed before logging began.
-pub(crate) fn last_sign(log: &str) -> Option<String> {
+pub fn last_sign(log: &str) -> Option<String> {
     if let Some(end) = of_server(log).iter().rfind(|it| it.is_end_of_process()) {
         return Some(shortened(&end.in_full()));
     }
@@ -167,14 +167,14 @@ pub(crate) fn last_sign(log: &str) -> Option<String> {
 
 /// Why a recovery towards a target has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum EndOfRecovery {
+pub enum EndOfRecovery {
     ArchiveEnded { last_commit: Option<String> },
     BackupIsNewer,
     OtherHistory,
 }
 
 /// From the messages of `PerformWalRecovery` and `InitWalRecovery` in xlogrecovery.c.
-pub(crate) fn end_of_recovery(log: &str) -> Option<EndOfRecovery> {
+pub fn end_of_recovery(log: &str) -> Option<EndOfRecovery> {
     if log.contains("recovery ended before configured recovery target was reached") {
         let last_commit =
             log.lines().rev().find_map(|line| line.split_once("last completed transaction was at log time "));
@@ -191,7 +191,7 @@ pub(crate) fn end_of_recovery(log: &str) -> Option<EndOfRecovery> {
 }
 
 /// Why the WAL receiver has ended last, unless one has begun to stream since.
-pub(crate) fn receivers_failure(log: &str) -> Option<String> {
+pub fn receivers_failure(log: &str) -> Option<String> {
     let is_failure = |it: &Message| OF_RECEIVER.iter().any(|words| it.text.contains(words));
     let is_success = |it: &Message| it.text.contains("started streaming WAL");
     let last = of_server(log).into_iter().rfind(|it| is_failure(it) || is_success(it))?;

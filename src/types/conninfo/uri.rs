@@ -134,7 +134,7 @@ fn read_parameter(text: &str, pair: Range<usize>, extent: Range<usize>) -> Resul
     Ok(Opt { key: checked(&key)?, value, raw: Some(raw), extent })
 }
 
-pub(crate) fn percent_decoded(text: &str) -> Result<String, ConninfoError> {
+pub fn percent_decoded(text: &str) -> Result<String, ConninfoError> {
     let mut parts = text.split('%');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
     for part in parts {

@@ -1,10 +1,10 @@
 //! What can happen next at one site, and the properties that each step must keep.
 
-use pgbaton::policy::election::durable::Durable;
-use pgbaton::policy::election::origin::next_timeline;
-use pgbaton::policy::site::activation::{self, Facts, Plan, Token};
-use pgbaton::policy::site::adoption::{Identity, Refusal, Step, end_of_gap, is_second_writer, judge};
-use pgbaton::types::{Lsn, NodeName, Position, Role, Timeline, Vote};
+use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::origin::next_timeline;
+use pgbaton::internals::policy::site::activation::{self, Facts, Plan, Token};
+use pgbaton::internals::policy::site::adoption::{Identity, Refusal, Step, end_of_gap, is_second_writer, judge};
+use pgbaton::internals::types::{Lsn, NodeName, Position, Role, Timeline, Vote};
 
 use crate::count;
 use crate::world::{Log, SYSTEM, Site, World};

@@ -1,7 +1,7 @@
 //! The state of two sites with two nodes each, and its translation for the real rules.
 
-use pgbaton::policy::site::adoption::{Identity, Known};
-use pgbaton::types::{History, Lsn, Position, Record, Role, SystemId, Timeline};
+use pgbaton::internals::policy::site::adoption::{Identity, Known};
+use pgbaton::internals::types::{History, Lsn, Position, Record, Role, SystemId, Timeline};
 
 pub(crate) const SYSTEM: SystemId = SystemId(7);
 /// The bytes of each entry of a log: more than a checkpoint record.

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use pgbaton::policy::election::candidacy::{self, OnRecord, doubts_on_return};
-use pgbaton::policy::election::durable::Durable;
-use pgbaton::policy::sync::guards::{self, Membership, obstacle};
-use pgbaton::policy::sync::next;
-use pgbaton::policy::sync::target::{self, Known};
-use pgbaton::policy::sync::zones::{Zones, falls_back};
-use pgbaton::types::{
+use pgbaton::internals::policy::election::candidacy::{self, OnRecord, doubts_on_return};
+use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::sync::guards::{self, Membership, obstacle};
+use pgbaton::internals::policy::sync::next;
+use pgbaton::internals::policy::sync::target::{self, Known};
+use pgbaton::internals::policy::sync::zones::{Zones, falls_back};
+use pgbaton::internals::types::{
     self, Lsn, NodeName, Nodes, Position, Rank, Recorded, StandbyNames, SyncMethod, SystemId, Timeline, Vote,
 };
 

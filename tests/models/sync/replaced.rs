@@ -3,9 +3,9 @@
 //! The other models show that the record which the primary wrote last is true. This one shows that the record by which
 //! an election is held follows from that one. The nodes have one CIB here; [`crate::copies`] has several.
 
-use pgbaton::policy::sync::guards::follows;
-use pgbaton::policy::sync::rollback::Found;
-use pgbaton::types::{Claim, Nodes, Recorded, SystemId};
+use pgbaton::internals::policy::sync::guards::follows;
+use pgbaton::internals::policy::sync::rollback::Found;
+use pgbaton::internals::types::{Claim, Nodes, Recorded, SystemId};
 
 use crate::search::{Model, Shape, explore, prove};
 

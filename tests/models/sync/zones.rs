@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use pgbaton::policy::sync::zones::Zones;
+use pgbaton::internals::policy::sync::zones::Zones;
 
 use crate::real::{Circumstances, Ledger, Step, View, Wish, reports};
 use crate::search::{Memo, Model, Shape, explore, prove};

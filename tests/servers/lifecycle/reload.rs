@@ -10,9 +10,9 @@ use crate::support::node::{Node, Seen, bindir, change_notes, own, run};
 use crate::support::rejoin::primary_and_standby;
 use crate::support::transition::Promotion;
 use crate::support::wait_until;
-use pgbaton::cluster::reports;
-use pgbaton::sys::now;
-use pgbaton::types::{About, Pending, Reply};
+use pgbaton::internals::cluster::reports;
+use pgbaton::internals::sys::now;
+use pgbaton::internals::types::{About, Pending, Reply};
 
 const FILE: &str = "pgbaton_settings.conf";
 

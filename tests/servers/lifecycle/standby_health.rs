@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use nix::sys::signal::Signal;
-use pgbaton::instance::portrait;
+use pgbaton::internals::instance::portrait;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use pgbaton::cluster::cib::Cib;
+use pgbaton::internals::cluster::cib::Cib;
 
 use crate::support::node::run;
 

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use pgbaton::instance::Instance;
-use pgbaton::instance::rejoin::inventory;
-use pgbaton::parameters::Parameters;
-use pgbaton::sys::Deadline;
+use pgbaton::internals::instance::Instance;
+use pgbaton::internals::instance::rejoin::inventory;
+use pgbaton::internals::parameters::Parameters;
+use pgbaton::internals::sys::Deadline;
 
 use crate::support::agent::Call;
 use crate::support::cluster::Cluster;
@@ -16,7 +16,7 @@ use crate::support::rejoin::{Diverged, bindir_with, diverged, expect_following, 
 use crate::support::wait_until;
 
 fn order(nodes: &str) -> String {
-    format!("{} clone {nodes}", pgbaton::sys::now().as_secs())
+    format!("{} clone {nodes}", pgbaton::internals::sys::now().as_secs())
 }
 
 fn call(node: &Node, action: &str) -> Call {

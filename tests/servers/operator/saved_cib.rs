@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use pgbaton::cluster::cib::Cib;
+use pgbaton::internals::cluster::cib::Cib;
 
 use crate::support::node::run;
 

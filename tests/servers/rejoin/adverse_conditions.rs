@@ -17,7 +17,7 @@ use crate::support::rejoin::{
 };
 use crate::support::transition::Promotion;
 use crate::support::{at_once, wait_until};
-use pgbaton::types::Lsn;
+use pgbaton::internals::types::Lsn;
 
 /// What `initdb` leaves as it is: WAL is kept for nobody.
 const KEEPS_NO_WAL: &str = "wal_keep_size = 0";

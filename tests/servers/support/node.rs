@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::Signal;
 use nix::unistd::User;
-use pgbaton::types::Lsn;
+use pgbaton::internals::types::Lsn;
 use postgres::{Client, NoTls, SimpleQueryMessage};
 
 use super::agent::Call;

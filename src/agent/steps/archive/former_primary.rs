@@ -19,7 +19,7 @@ const LAST_FILE: Duration = Duration::from_secs(5);
 
 /// Before a demotion: lets the archiver finish its file while clients are still served, or before the remains of a crashed
 /// server are killed, which could leave half a file in the archive.
-pub(crate) fn await_last_file(cx: &Context) {
+pub fn await_last_file(cx: &Context) {
     if !end_archiver(cx) {
         return;
     }
@@ -30,7 +30,7 @@ pub(crate) fn await_last_file(cx: &Context) {
 /// Keeps the archiver from beginning another file, since a shutdown waits for all of them. Returns whether it did.
 ///
 /// If the demotion does not come, the archiver exits after a minute and the postmaster starts another (pgarch.c).
-pub(crate) fn end_archiver(cx: &Context) -> bool {
+pub fn end_archiver(cx: &Context) -> bool {
     let notes = cx.notes.load();
     let demotion = Demotion {
         mode: notes.archiving.mode,
@@ -45,7 +45,7 @@ pub(crate) fn end_archiver(cx: &Context) -> bool {
 }
 
 /// After the shutdown of a demotion: starts publishing the final extent, so that the successor archives nothing twice.
-pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
+pub fn begin_handing_over(cx: &Context) -> Option<Running> {
     let notes = cx.notes.load();
     let (timeline, size) = (notes.archiving.inherited_on?, notes.archiving.segment);
     if notes.published.timeline() != Some(timeline) {
@@ -69,9 +69,8 @@ pub(crate) fn begin_handing_over(cx: &Context) -> Option<Running> {
 /// Sets unarchived WAL aside before the server starts as a standby, whose first restartpoint would remove it. A
 /// failure does not keep the server from starting, since it may be the only one.
 ///
-/// # Errors
-/// When it is still in progress at its deadline: no server may run alongside it, and the next attempt resumes it.
-pub(crate) fn set_aside(cx: &Context, was_primary: bool) -> Result<(), Failure> {
+/// Fails when it is still in progress at its deadline: no server may run alongside it, and the next attempt resumes it.
+pub fn set_aside(cx: &Context, was_primary: bool) -> Result<(), Failure> {
     let deadline = cx.deadline().at_most(cx.deadline().remaining() / 2);
     let set_aside = || {
         let control = was_primary.then(|| control::read(cx.instance(), deadline)).transpose();

@@ -1,14 +1,14 @@
 //! Keeps the archive whole across a promotion; see [`crate::policy::archive`].
 
 mod former_primary;
-pub(crate) mod notes;
+pub mod notes;
 mod primary;
 mod round;
 mod standby;
 
 use std::time::Duration;
 
-pub(crate) use former_primary::{await_last_file, begin_handing_over, end_archiver, set_aside};
+pub use former_primary::{await_last_file, begin_handing_over, end_archiver, set_aside};
 use round::Round;
 
 use crate::agent::context::Context;
@@ -20,12 +20,12 @@ use crate::types::Failure;
 const TIME: Duration = Duration::from_secs(4);
 
 /// Takes over what the last primary has not archived, and publishes what the archive has. It fails no monitor.
-pub(crate) fn take_over_and_publish(cx: &Context, session: &Session, every: Duration) {
+pub fn take_over_and_publish(cx: &Context, session: &Session, every: Duration) {
     run_round(cx, session, |round| primary::take_over_and_publish(round, every));
 }
 
 /// For a standby that streams: notes what the archive has, and offers what it lacks. It fails no monitor.
-pub(crate) fn retain_and_offer(cx: &Context, session: &Session, following: &Following) {
+pub fn retain_and_offer(cx: &Context, session: &Session, following: &Following) {
     run_round(cx, session, |round| standby::retain_and_offer(round, following));
 }
 

@@ -10,7 +10,7 @@ use crate::types::{Lsn, Timeline};
 /// What keeps the archive whole across a promotion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ArchivingNotes {
+pub struct ArchivingNotes {
     /// The load time of the server's configuration, for which the next two hold.
     pub(super) loaded_at: String,
     pub(super) mode: ArchiveMode,
@@ -46,20 +46,20 @@ pub(crate) struct ArchivingNotes {
 
 impl ArchivingNotes {
     /// The oldest WAL that this standby retains for the archive.
-    pub(crate) fn retained_from(&self) -> Option<Lsn> {
+    pub fn retained_from(&self) -> Option<Lsn> {
         self.retained_from
     }
 
-    pub(crate) fn retained_bytes(&self) -> u64 {
+    pub fn retained_bytes(&self) -> u64 {
         self.retained
     }
 
     /// What `status` is to say about the archive.
-    pub(crate) fn readings(&self) -> &ArchiveReadings {
+    pub fn readings(&self) -> &ArchiveReadings {
         &self.readings
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Start | Event::AttributesLost) {
             self.due = Timer::DUE;
         }

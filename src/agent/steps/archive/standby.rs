@@ -21,8 +21,8 @@ use crate::types::{Failure, History, Lsn, Timeline};
 /// The time between two rounds. An older extent means more duplicates after a failover, never a gap.
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(10);
 
-/// After this time without a published extent, the primary is taken to have none: it is at the other site, archives
-/// nothing, or runs 0.3.0 or earlier.
+/// After this time without a published extent, the primary is taken to have none: it is at the other site, or
+/// archives nothing.
 const UNPUBLISHED: Duration = Duration::from_secs(120);
 
 /// A standby that was just cloned lacks segments that the archive is about to get anyway.

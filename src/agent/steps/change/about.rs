@@ -8,7 +8,7 @@ use crate::survey::node::ONE_LOOK;
 use crate::types::{About, Timeline, VERSION};
 
 /// Whether this version of the agent has published it, with these facts.
-pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>, is_upgraded: bool) -> bool {
+pub fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>, is_upgraded: bool) -> bool {
     let about = reports::parse_about(&notes.about.text).unwrap_or_default();
     let tells_upgrade = about.pending.iter().any(|it| it.name == UPGRADE);
     notes.about.published && about.timeline == timeline && about.agent == VERSION && tells_upgrade == is_upgraded
@@ -19,12 +19,12 @@ fn boot_id() -> String {
 }
 
 /// What is published, or is about to be.
-pub(crate) fn noted(cx: &Context) -> About {
+pub fn noted(cx: &Context) -> About {
     reports::parse_about(&cx.notes.load().about.text).unwrap_or_default()
 }
 
 /// Notes what the next [`publish`] tells.
-pub(crate) fn note(cx: &Context, about: About) {
+pub fn note(cx: &Context, about: About) {
     let text = reports::about_text(&About { agent: VERSION.to_owned(), ..about });
     let notes = cx.notes.load();
     let text = reports::with_hba(reports::with_boot(text, &boot_id()), &notes.hba.report) + &notes.next_start.fields;
@@ -36,7 +36,7 @@ pub(crate) fn note(cx: &Context, about: About) {
 }
 
 /// Writes the attribute unless it is up to date. After a failure the next monitor tries again.
-pub(crate) fn publish(cx: &Context) {
+pub fn publish(cx: &Context) {
     let notes = cx.notes.load();
     let is_due = !notes.about.published && !notes.about.text.is_empty();
     if is_due && reports::publish_about(cx.cluster(), &notes.about.text, cx.deadline().at_most(ONE_LOOK)).is_ok() {

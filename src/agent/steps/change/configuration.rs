@@ -14,7 +14,7 @@ use crate::types::{About, SharedSettings};
 
 /// For a running server. This costs nothing until a parameter changes or the server reads its files again. It works
 /// without a session too, so that a setting that locks the agent out can be taken back.
-pub(crate) fn apply_and_publish(cx: &Context, session: Option<&Session>) {
+pub fn apply_and_publish(cx: &Context, session: Option<&Session>) {
     // A repair may have stopped the server, and handed its directory to a worker.
     if processes::postmaster(cx.instance()).is_none() {
         return;
@@ -41,7 +41,7 @@ pub(crate) fn apply_and_publish(cx: &Context, session: Option<&Session>) {
 }
 
 /// Before a launch. Settings that failed the last one get another chance: what they lacked may be there now.
-pub(crate) fn prepare_launch(cx: &Context) {
+pub fn prepare_launch(cx: &Context) {
     hba::prepare_launch(cx);
     cx.notes.change(|notes| (notes.configuration.unstartable, notes.configuration.loaded_at) = (None, None));
     if let Err(why) = install(cx) {
@@ -50,7 +50,7 @@ pub(crate) fn prepare_launch(cx: &Context) {
 }
 
 /// After the server has exited with these words: returns whether earlier settings are in place for another try.
-pub(crate) fn fall_back(cx: &Context, words: &str) -> bool {
+pub fn fall_back(cx: &Context, words: &str) -> bool {
     if !shared_settings::fall_back(cx.instance(), time(cx)) {
         return false;
     }
@@ -63,7 +63,7 @@ pub(crate) fn fall_back(cx: &Context, words: &str) -> bool {
 
 /// After a launch that has succeeded. A fallback must cost only the settings that need a restart: durability or the
 /// archive may depend on the others.
-pub(crate) fn note_started(cx: &Context) {
+pub fn note_started(cx: &Context) {
     hba::note_started(cx);
     shared_settings::note_started(cx.instance(), time(cx));
     if cx.notes.load().configuration.unstartable.is_some() && install(cx) == Ok(true) {

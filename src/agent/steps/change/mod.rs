@@ -1,12 +1,12 @@
 //! What a change of a reloadable parameter asks for. `reload-agent` is only a hint, so `monitor` does all of it too.
 
-pub(crate) mod about;
-pub(crate) mod configuration;
+pub mod about;
+pub mod configuration;
 mod hba;
-pub(crate) mod next_start;
-pub(crate) mod notes;
-pub(crate) mod parameters;
+pub mod next_start;
+pub mod notes;
+pub mod parameters;
 mod reload;
-pub(crate) mod requests;
-pub(crate) mod restart;
+pub mod requests;
+pub mod restart;
 mod upgrade;

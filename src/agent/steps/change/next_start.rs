@@ -22,7 +22,7 @@ const BETWEEN_EXAMINATIONS: Duration = Duration::from_secs(600);
 
 /// Asks the server `every` so often whether its files have changed. The examination runs a dozen programs, so it is
 /// repeated only after a change.
-pub(crate) fn examine(cx: &Context, session: Option<&Session>, every: Duration) {
+pub fn examine(cx: &Context, session: Option<&Session>, every: Duration) {
     let (all, now) = (cx.notes.load(), Timer::now());
     let mut notes = all.next_start;
     if !notes.question_due.is_due() {

@@ -11,7 +11,7 @@ use crate::agent::notes::{Event, Timer};
 /// The requests that must not be obeyed twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct RequestNotes {
+pub struct RequestNotes {
     /// The ids of the last orders for this node, newest first; `None` until an action has looked for one.
     pub(super) orders: Option<Vec<u64>>,
 }
@@ -19,7 +19,7 @@ pub(crate) struct RequestNotes {
 /// The attribute `-about`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct AboutNotes {
+pub struct AboutNotes {
     /// The text for the attribute `-about`.
     #[serde(rename = "about")]
     pub(super) text: String,
@@ -29,7 +29,7 @@ pub(crate) struct AboutNotes {
 }
 
 impl AboutNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Probe | Event::AttributesLost | Event::StateAttributeLost) {
             self.published = false;
         }
@@ -39,7 +39,7 @@ impl AboutNotes {
 /// The parameters and settings that are applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ConfigurationNotes {
+pub struct ConfigurationNotes {
     /// The digest of the parameters that the last monitor or reload had.
     pub(super) parameters: Option<u64>,
     /// When the server had read its configuration, as far as that has been looked into.
@@ -52,7 +52,7 @@ pub(crate) struct ConfigurationNotes {
 }
 
 impl ConfigurationNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::ParametersChanged { .. }) {
             self.loaded_at = None;
         }
@@ -62,7 +62,7 @@ impl ConfigurationNotes {
 /// `pg_hba.conf` as it was last looked at.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct HbaNotes {
+pub struct HbaNotes {
     pub(super) path: PathBuf,
     /// The time of the file's last change.
     pub(super) changed_at: Option<(i64, i64)>,
@@ -76,7 +76,7 @@ pub(crate) struct HbaNotes {
 /// What the configuration files would bring about.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct NextStartNotes {
+pub struct NextStartNotes {
     /// When the server is next asked whether its files have changed.
     #[serde(rename = "ask_ms")]
     pub(super) question_due: Timer,
@@ -93,11 +93,11 @@ pub(crate) struct NextStartNotes {
 
 impl NextStartNotes {
     /// Whether the last examination has found a mistake in the files.
-    pub(crate) fn has_mistake(&self) -> bool {
+    pub fn has_mistake(&self) -> bool {
         self.has_mistake
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Start {
             self.digest = None;
         }

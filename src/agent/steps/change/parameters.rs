@@ -6,7 +6,7 @@ use crate::types::Follow;
 
 /// Every action reads the parameters anew, but some checks are only made now and then. So after a change, the notes
 /// that would put those off are dropped.
-pub(crate) fn notice_change(cx: &Context) {
+pub fn notice_change(cx: &Context) {
     let parameters = &cx.request.parameters;
     let (before, digest) = (cx.notes.load().configuration.parameters, parameters.digest());
     if before == Some(digest) {

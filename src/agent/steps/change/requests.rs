@@ -9,38 +9,37 @@ use crate::instance::process::marks::{self, Mark};
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
 use crate::policy::rejoin::discard::Disposal;
 use crate::sys::now;
-use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role};
+use crate::types::{About, NodeName, Order, Reply, Role, Task};
 
 /// Makes sure that the present order is never obeyed.
-pub(crate) fn pass_over(cx: &Context) {
+pub fn pass_over(cx: &Context) {
     take(cx, false);
 }
 
 /// Carries out a new order and publishes the reply. Returns whether the server was restarted or is being cloned.
 /// One that is left down is for the monitor to find.
-pub(crate) fn obey(cx: &Context) -> bool {
+pub fn obey(cx: &Context) -> bool {
     let is_done = take(cx, true).is_some_and(|order| carry_out(cx, &order));
-    if cx.request.parameters.order().is_some() {
+    if cx.request.parameters.request().is_ok_and(|order| order.is_some()) {
         about::publish(cx);
     }
     is_done
 }
 
-fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
+fn carry_out(cx: &Context, order: &Order) -> bool {
     log::info!("obeying the request '{order}'");
     let reply = match &order.task {
-        NodeTask::Restart => restart::run(cx, Role::Standby),
-        NodeTask::RestartInPlace => restart::run(cx, Role::Primary),
-        NodeTask::Clone(source) => rejoin::requested::begin(cx, source.as_ref(), Disposal::KeepAside),
-        NodeTask::Discard => rejoin::requested::begin(cx, None, Disposal::Discard),
-        NodeTask::Release(standby) => release(cx, standby),
-        NodeTask::Reload => reload::run(cx),
-        NodeTask::Drain { seconds } => drain(cx, *seconds),
-        NodeTask::Upgrade(step, plan) => upgrade::run(cx, *step, *plan),
+        Task::Restart => restart::run(cx, Role::Standby),
+        Task::RestartInPlace => restart::run(cx, Role::Primary),
+        Task::Clone(source) => rejoin::requested::begin(cx, source.as_ref(), Disposal::KeepAside),
+        Task::Discard => rejoin::requested::begin(cx, None, Disposal::Discard),
+        Task::Release(standby) => release(cx, standby),
+        Task::Reload => reload::run(cx),
+        Task::Drain { seconds } => drain(cx, *seconds),
+        Task::Upgrade(step, plan) => upgrade::run(cx, *step, *plan),
     };
     note_reply(cx, order, reply.clone());
-    reply == Reply::Done
-        && matches!(order.task, NodeTask::Restart | NodeTask::RestartInPlace | NodeTask::Clone(_) | NodeTask::Discard)
+    reply == Reply::Done && matches!(order.task, Task::Restart | Task::RestartInPlace | Task::Clone(_) | Task::Discard)
 }
 
 /// The next monitors change the setting and the record.
@@ -57,17 +56,17 @@ fn drain(cx: &Context, seconds: u64) -> Reply {
 }
 
 /// Notes the order, and returns it if it is to be obeyed.
-fn take(cx: &Context, is_steady: bool) -> Option<NodeOrder> {
+fn take(cx: &Context, is_steady: bool) -> Option<Order> {
     let noted = cx.notes.load().requests.orders;
     if noted.is_none() {
         cx.notes.change(|notes| notes.requests.orders = Some(Vec::new()));
     }
-    admit(cx, cx.request.parameters.order()?, noted, is_steady)
+    admit(cx, cx.request.parameters.request().ok()??, noted, is_steady)
 }
 
 /// For a start that is about to fail: carries out a clone that was ordered for that case, and returns whether it
 /// has begun.
-pub(crate) fn clone_instead_of_failing(cx: &Context) -> bool {
+pub fn clone_instead_of_failing(cx: &Context) -> bool {
     let left = rejoin::requested::left_for_start(cx);
     let order = left.and_then(|order| admit(cx, order, cx.notes.load().requests.orders, true));
     let has_begun = order.is_some_and(|order| {
@@ -78,7 +77,7 @@ pub(crate) fn clone_instead_of_failing(cx: &Context) -> bool {
     has_begun
 }
 
-fn admit(cx: &Context, order: NodeOrder, noted: Option<Vec<u64>>, is_steady: bool) -> Option<NodeOrder> {
+fn admit(cx: &Context, order: Order, noted: Option<Vec<u64>>, is_steady: bool) -> Option<Order> {
     (cx.request.meta.node.as_ref() == Some(&order.node)).then_some(())?;
     match verdict_on(&order, noted.as_deref(), is_steady, now().as_secs()) {
         Verdict::Ignore => None,
@@ -92,7 +91,7 @@ fn admit(cx: &Context, order: NodeOrder, noted: Option<Vec<u64>>, is_steady: boo
 }
 
 /// Returns whether the note was written. Without it every monitor would obey again.
-fn note(cx: &Context, order: &NodeOrder) -> bool {
+fn note(cx: &Context, order: &Order) -> bool {
     cx.notes.change(|notes| {
         let noted = notes.requests.orders.get_or_insert_default();
         noted.insert(0, order.id());
@@ -101,7 +100,7 @@ fn note(cx: &Context, order: &NodeOrder) -> bool {
     cx.notes.load().requests.orders.is_some_and(|noted| noted.contains(&order.id()))
 }
 
-fn note_reply(cx: &Context, order: &NodeOrder, reply: Reply) {
+fn note_reply(cx: &Context, order: &Order, reply: Reply) {
     match &reply {
         Reply::Done => {}
         Reply::Refused(why) => log::warn!("refusing the request '{order}': {why}"),

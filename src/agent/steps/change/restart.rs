@@ -62,7 +62,7 @@ fn prepare(cx: &Context, role: Role, state: &State, session: Option<&Session>) -
 }
 
 /// The command has gone by this node's last report, and the files may have been edited since.
-pub(crate) fn check_files(cx: &Context, session: Option<&Session>) -> Result<(), String> {
+pub fn check_files(cx: &Context, session: Option<&Session>) -> Result<(), String> {
     const NAME: &str = "listen_addresses";
     let deadline = cx.deadline().at_most((2 * ONE_LOOK).max(cx.deadline().remaining() / 4));
     let next =

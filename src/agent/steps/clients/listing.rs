@@ -25,11 +25,11 @@ const BETWEEN_QUERIES: Duration = Duration::from_secs(60);
 /// The first monitor of a new primary runs beside the start of its addresses.
 const AFTER_PROMOTION: Duration = Duration::from_millis(1_500);
 
-pub(crate) fn send_to_standbys(cx: &Context, session: Option<&Session>, every: Duration) {
+pub fn send_to_standbys(cx: &Context, session: Option<&Session>, every: Duration) {
     send(cx, |noted, deadline| give_to_standbys(cx, session, every, noted, deadline));
 }
 
-pub(crate) fn send_to_primary(cx: &Context) {
+pub fn send_to_primary(cx: &Context) {
     send(cx, |noted, deadline| give_to_primary(cx, noted, deadline));
 }
 
@@ -47,7 +47,7 @@ fn send(cx: &Context, give: impl FnOnce(&mut ClientNotes, Deadline) -> Result<()
     }
 }
 
-pub(crate) fn after_promotion(cx: &Context) {
+pub fn after_promotion(cx: &Context) {
     let list_due = Timer::after(AFTER_PROMOTION);
     cx.notes.change(|notes| notes.clients = ClientNotes { list_due, ..ClientNotes::default() });
 }

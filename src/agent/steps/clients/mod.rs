@@ -1,5 +1,5 @@
 //! Waking the clients of a lost primary, as [`crate::policy::connections`] describes. Nothing here fails an action.
 
-pub(crate) mod listing;
-pub(crate) mod notes;
-pub(crate) mod waking;
+pub mod listing;
+pub mod notes;
+pub mod waking;

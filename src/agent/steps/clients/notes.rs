@@ -10,7 +10,7 @@ use crate::types::NodeName;
 /// The list of connections that this primary has given to the other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ClientNotes {
+pub struct ClientNotes {
     #[serde(rename = "list_due_ms")]
     pub(super) list_due: Timer,
     pub(super) digest: Option<u64>,
@@ -24,7 +24,7 @@ pub(crate) struct ClientNotes {
 }
 
 impl ClientNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event.may_change_instances() || event == Event::AttributesLost {
             self.query_due = Timer::DUE;
         }

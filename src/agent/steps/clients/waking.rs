@@ -24,7 +24,7 @@ const PAUSES_MS: [u64; 9] = [150, 550, 550, 1_000, 2_000, 4_000, 8_000, 16_000, 
 const STEP: Duration = Duration::from_secs(20);
 
 /// Starts the process.
-pub(crate) fn begin(cx: &Context) {
+pub fn begin(cx: &Context) {
     let Some(node) = &cx.request.meta.node else { return };
     if cx.request.parameters.wake_clients() == Ok(false) {
         return;
@@ -41,7 +41,7 @@ pub(crate) fn begin(cx: &Context) {
 }
 
 /// The work of that process.
-pub(crate) fn work(cx: &Context) -> Result<(), Failure> {
+pub fn work(cx: &Context) -> Result<(), Failure> {
     let listed: Vec<_> = own_list(cx)?.0.into_iter().collect();
     if listed.is_empty() {
         return Ok(());

@@ -42,7 +42,7 @@ enum Standing {
 }
 
 /// Sets this node's promotion score during `start`. A failure is only a warning, since the instance runs.
-pub(crate) fn stand_if_nobody_is_promoted(cx: &Context, has_instance: bool, durable: Option<&Durable>) {
+pub fn stand_if_nobody_is_promoted(cx: &Context, has_instance: bool, durable: Option<&Durable>) {
     if let Err(error) = update_own_score(cx, has_instance, durable, cx.deadline().at_most(QUESTIONS)) {
         log::warn!("cannot set this node's promotion score: {error}; a primary's monitor will set it");
     }
@@ -87,7 +87,7 @@ fn update_own_score(
 /// Marks this node as established in the cluster and withdraws its final position. A node that streams, or serves
 /// as the cluster's primary, has not just come back, whoever started its instance: this agent, an earlier version,
 /// or Pacemaker before a restart. The mark is published once, and again when it may have been lost.
-pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
+pub fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
     if cx.notes.load().presence.established {
         return;
     }
@@ -102,13 +102,13 @@ pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
 }
 
 /// [`note_here`] for the timeline that this primary has published.
-pub(crate) fn note_here_as_primary(cx: &Context) {
+pub fn note_here_as_primary(cx: &Context) {
     note_here(cx, Role::Primary, cx.notes.load().published.timeline());
 }
 
 /// Lets a candidate that an election excluded stand again at its next monitor. The objection may be gone; if not,
 /// the next election raises it again.
-pub(crate) fn stand_again(cx: &Context) {
+pub fn stand_again(cx: &Context) {
     if cx.notes.load().election.candidate {
         stand_if_possible(cx);
     }
@@ -117,7 +117,7 @@ pub(crate) fn stand_again(cx: &Context) {
 /// Whether this standby streams from a primary that the cluster still has; the answer is cached in the notes. A WAL
 /// receiver trusts a primary whose node has lost power for `wal_receiver_timeout`, or forever. A standby with a
 /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
-pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
+pub fn check_and_note_primary(cx: &Context) -> bool {
     let now = Timer::now();
     if !cx.notes.load().stream.upstream_trusted_until.is_due() {
         return true;
@@ -143,7 +143,7 @@ pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
 /// Stands for election although the server accepts no connections yet: it may be waiting for the end of a lost
 /// primary's transaction. It stands like any other standby once little is left to replay. Returns the objection, if
 /// any.
-pub(crate) fn stand_while_recovering(cx: &Context) -> Option<String> {
+pub fn stand_while_recovering(cx: &Context) -> Option<String> {
     let is_streaming = progress::streams_by_title(cx.instance()) == Some(true) && check_and_note_primary(cx);
     let is_away = note_stream(cx, is_streaming);
     if !is_away && !cx.notes.load().election.candidate {
@@ -154,12 +154,12 @@ pub(crate) fn stand_while_recovering(cx: &Context) -> Option<String> {
 
 /// For a standby that is not streaming: stands for election if no node is promoted and there is no objection to
 /// this one. Returns the objection, if any.
-pub(crate) fn stand_if_possible(cx: &Context) -> Option<String> {
+pub fn stand_if_possible(cx: &Context) -> Option<String> {
     stand_if(cx, &|| true)
 }
 
 /// Like [`stand_if_possible`], but only if `is_ready` returns true.
-pub(crate) fn stand_if(cx: &Context, is_ready: &dyn Fn() -> bool) -> Option<String> {
+pub fn stand_if(cx: &Context, is_ready: &dyn Fn() -> bool) -> Option<String> {
     let standing = try_to_stand(cx, is_ready, cx.deadline().at_most(QUESTIONS / 2));
     let standing = standing.unwrap_or_else(|failure| {
         log::warn!("this node cannot stand for election again: {failure}");
@@ -239,7 +239,7 @@ fn too_few_for_claim(
 }
 
 /// Counts consecutive monitors that found the standby not streaming, and returns whether its stream is lost.
-pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
+pub fn note_stream(cx: &Context, streams: bool) -> bool {
     let looks = stream::monitors_without(cx.notes.load().stream.monitors_without, streams);
     cx.notes.change(|notes| {
         if streams {
@@ -257,7 +257,7 @@ pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
 /// A controller erases the attributes of a node that it has lost from the cluster configuration. If the node is back at
 /// once, that may come after the daemon has written them again (seen with 3.0.0; `peer_update_callback` in
 /// `controld_callbacks.c`). The daemon does not notice, and no standby could take over.
-pub(crate) fn restore_score(cluster: &Cluster, own: &NodeName, deadline: Deadline) {
+pub fn restore_score(cluster: &Cluster, own: &NodeName, deadline: Deadline) {
     if let Err(error) = resend_if_erased(cluster, own, deadline) {
         log::warn!("this node's promotion score may be missing in the cluster configuration: {error}");
     }

@@ -32,7 +32,7 @@ const ENDING: Duration = Duration::from_secs(5);
 /// Streams from another standby until this one has reached its position. Returns false if the other node leaves the
 /// cluster meanwhile; the caller must then repeat the election. Without a session, progress is read from the
 /// server's files.
-pub(crate) fn fetch(
+pub fn fetch(
     cx: &Context,
     from: &NodeName,
     theirs: Position,
@@ -172,7 +172,7 @@ fn conninfo_to(cx: &Context, session: Option<&Session>, host: &str, deadline: De
 }
 
 /// Restores the settings that a killed action left changed. Never fails the action.
-pub(crate) fn restore_interrupted(cx: &Context) {
+pub fn restore_interrupted(cx: &Context) {
     match temporary_upstream::end_leftover(cx.instance(), cx.deadline().at_most(ENDING)) {
         Ok(false) => {}
         Ok(true) => log::info!("restored the settings that an interrupted promotion had changed for fetching WAL"),

@@ -11,7 +11,7 @@ use crate::types::{Ballot, Failure, Timeline};
 
 /// What the post-promote notification shows to a node that was not the candidate.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Conclusion {
+pub struct Conclusion {
     /// The highest timeline that a candidate has reserved on this node.
     reserved: Option<Timeline>,
     is_decided: bool,
@@ -21,7 +21,7 @@ pub(crate) struct Conclusion {
 
 impl Conclusion {
     /// A promotion that has passed the election has reserved a new timeline.
-    pub(crate) fn of(cx: &Context, reserved: Result<Option<Timeline>, Failure>) -> Conclusion {
+    pub fn of(cx: &Context, reserved: Result<Option<Timeline>, Failure>) -> Conclusion {
         let reserved = reserved.ok();
         let number = reserved.map(|known| known.map(|timeline| timeline.0));
         let before = cx.notes.load().election.reserved_timeline;
@@ -34,12 +34,12 @@ impl Conclusion {
     }
 
     /// The last primary's timeline, if it goes on with that.
-    pub(crate) fn resumed_timeline(self) -> Option<Timeline> {
+    pub fn resumed_timeline(self) -> Option<Timeline> {
         self.resumed
     }
 
     /// The new primary's timeline, if there is a new primary and that is known.
-    pub(crate) fn new_timeline(self) -> Option<Timeline> {
+    pub fn new_timeline(self) -> Option<Timeline> {
         self.reserved.filter(|_| self.is_decided)
     }
 }
@@ -56,7 +56,7 @@ fn resumed_timeline(cx: &Context) -> Option<Timeline> {
 }
 
 /// Forgets an election that is over, and notes the timeline for the next.
-pub(crate) fn note(cx: &Context, Conclusion { reserved, is_decided, resumed }: Conclusion) {
+pub fn note(cx: &Context, Conclusion { reserved, is_decided, resumed }: Conclusion) {
     // The second promotion of a reloaded primary reserves no timeline, and succeeds even if votes are left.
     let candidates = &cx.request.notification.promote;
     let was_reloaded = !is_decided && candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));

@@ -36,11 +36,11 @@ use crate::types::{Ballot, Failure, NodeName, Position, Recorded, SystemId, Time
 const NOTICED: Duration = Duration::from_secs(3);
 
 /// The time kept for the promotion itself when waiting for free space or for WAL.
-pub(crate) const PROMOTION: Duration = Duration::from_secs(5);
+pub const PROMOTION: Duration = Duration::from_secs(5);
 
 /// What a node that has won the election does next.
 #[derive(Debug)]
-pub(crate) enum Confirmation {
+pub enum Confirmation {
     /// The server may be promoted.
     Confirmed {
         /// The nodes that could be promoted instead, should this one get stuck.
@@ -54,7 +54,7 @@ pub(crate) enum Confirmation {
 
 /// Whether the last primary may be started as a primary.
 #[derive(Debug)]
-pub(crate) enum Resumption {
+pub enum Resumption {
     /// The votes are discarded, and its files have the `synchronous_standby_names` that it needs.
     Confirmed,
     /// For this reason it has to be promoted. Nothing was changed.
@@ -63,7 +63,7 @@ pub(crate) enum Resumption {
 
 /// An election that this node has won.
 #[derive(Debug)]
-pub(crate) struct Elected {
+pub struct Elected {
     /// This node's current timeline.
     timeline: Timeline,
     /// The nodes that voted.
@@ -118,10 +118,7 @@ struct Awaited {
 ///
 /// The result is left in `earlier`. One that is there from an earlier attempt of the same action still holds: the
 /// server was only restarted, and has the same WAL.
-///
-/// # Errors
-/// When no election was held, or it does not allow the promotion.
-pub(crate) fn confirm(
+pub fn confirm(
     cx: &Context,
     session: Option<&Session>,
     earlier: &mut Option<Elected>,
@@ -174,10 +171,7 @@ pub(crate) fn confirm(
 }
 
 /// Like [`confirm`], for a last primary whose server is down. It reserves no timeline ID.
-///
-/// # Errors
-/// When no election was held, or it does not allow the promotion.
-pub(crate) fn confirm_resumption(cx: &Context, system: SystemId) -> Result<Resumption, Failure> {
+pub fn confirm_resumption(cx: &Context, system: SystemId) -> Result<Resumption, Failure> {
     let allowed = guard::allow_promotion(cx).inspect_err(|_| guard::note_refusal(cx))?;
     if let Allowed::Activation { .. } = allowed {
         return Ok(Resumption::Impossible("the other site has had the primary".to_owned()));
@@ -332,7 +326,7 @@ fn secure_commits(
 }
 
 /// The deadline of a wait that must leave time for the promotion.
-pub(crate) fn before_promotion(cx: &Context) -> Deadline {
+pub fn before_promotion(cx: &Context) -> Deadline {
     cx.deadline().at_most(cx.deadline().remaining().saturating_sub(PROMOTION))
 }
 
@@ -453,7 +447,7 @@ fn await_loss_of(cx: &Context, node: &NodeName, words: &str) -> Result<Vec<NodeN
 
 /// The nodes that could be promoted instead of this one, by the current votes; none if this node's position is
 /// unknown.
-pub(crate) fn stand_ins_by_votes(cx: &Context) -> Vec<NodeName> {
+pub fn stand_ins_by_votes(cx: &Context) -> Vec<NodeName> {
     let own = cx.node.name();
     let ballots = cx.records().ballots();
     let (Ok(own), Ok(ballots)) = (own, ballots) else { return Vec::new() };

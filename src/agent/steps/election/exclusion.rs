@@ -30,14 +30,14 @@ use crate::types::{Failure, Moment, NodeName, Position, Score, Timeline, Vote};
 pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
 
 /// The time limit for each cluster operation on behalf of a standby that is not streaming.
-pub(crate) const TIME: Duration = Duration::from_secs(3);
+pub const TIME: Duration = Duration::from_secs(3);
 
 /// How long the cluster may take to say whether it has quorum.
 const QUORUM: Duration = Duration::from_secs(2);
 
 /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
 /// standbys has carried on meanwhile. `streams` is `None` if unknown.
-pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
+pub fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
     let before = cx.notes.load().presence.not_streaming;
 
     // A time in the future was noted before a reboot.
@@ -74,7 +74,7 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
 }
 
 /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
-pub(crate) fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) -> Result<(), Failure> {
+pub fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
     let durable = safety_records::read(cx.cluster(), deadline)?;
     if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
@@ -89,7 +89,7 @@ pub(crate) fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) ->
 /// The objection to promoting this node, if any. A node that has just come back and may have been passed over first
 /// disqualifies itself; a last primary that did so reinstates itself once all nodes are back, and so does a
 /// node that commits have waited for.
-pub(crate) fn settle_objection(
+pub fn settle_objection(
     cx: &Context,
     own: &NodeName,
     durable: &Durable,
@@ -174,7 +174,7 @@ fn may_have_been_passed_over(
 }
 
 /// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
-pub(crate) fn disqualify_if_in_minority(
+pub fn disqualify_if_in_minority(
     cx: &Context,
     (own, vote): (&NodeName, &Vote),
     among: &[NodeName],
@@ -208,7 +208,7 @@ fn record_doubt(
 }
 
 /// Whether this node can fetch its missing WAL from another standby: see [`may_fetch`].
-pub(crate) fn can_fetch_missing_wal(
+pub fn can_fetch_missing_wal(
     cx: &Context,
     own: &NodeName,
     found: &Objection,
@@ -228,7 +228,7 @@ pub(crate) fn can_fetch_missing_wal(
 
 /// Notes a loss of quorum: the others may continue without this node, and on its return the cluster is not asked
 /// whether it was a member all along.
-pub(crate) fn note_loss_of_quorum(cx: &Context) {
+pub fn note_loss_of_quorum(cx: &Context) {
     if !members::has_quorum(cx.deadline().at_most(QUORUM)).unwrap_or(true) {
         cx.notes
             .change(|notes| notes.presence.cut_off_since = notes.presence.cut_off_since.or_else(|| Some(Timer::now())));

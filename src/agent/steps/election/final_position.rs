@@ -33,7 +33,7 @@ const REST: Duration = Duration::from_secs(6);
 
 /// How a stop found the instance, and how it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ended {
+pub enum Ended {
     /// This stop shut it down cleanly.
     Fast,
     /// This stop shut it down by force.
@@ -55,7 +55,7 @@ impl From<Ending> for Ended {
 
 /// Records the final position of this instance after a stop. `restarts` means that the same transition starts it
 /// again and may promote it or another node, so nothing may make Pacemaker compute a new transition.
-pub(crate) fn record(cx: &Context, ended: Ended, restarts: bool) {
+pub fn record(cx: &Context, ended: Ended, restarts: bool) {
     let control = control_of_stopped(cx, ended, true);
     if !cx.request.in_cluster() {
         return;
@@ -78,7 +78,7 @@ pub(crate) fn record(cx: &Context, ended: Ended, restarts: bool) {
 
 /// Records the final position of a server that is down and gets no stop action. Its score stays, since it may be
 /// restarted manually.
-pub(crate) fn record_unstopped(cx: &Context) {
+pub fn record_unstopped(cx: &Context) {
     let (Ok(own), control) = (cx.node.name(), control_of_stopped(cx, Ended::Before, true)) else { return };
     if let Some((at, _)) = find(cx, Ended::Before, control.as_ref(), &own, false) {
         record_permanently(cx, &own, at, control.map(|control| control.system), None);
@@ -87,7 +87,7 @@ pub(crate) fn record_unstopped(cx: &Context) {
 
 /// Publishes the final position when a probe has found the server down. On a node in standby mode or under a ban,
 /// neither a start nor a stop follows, and the node is never asked to vote.
-pub(crate) fn record_after_probe(cx: &Context) {
+pub fn record_after_probe(cx: &Context) {
     let own = if cx.request.in_cluster() && data_directory::missing(cx.instance()).is_none() {
         cx.node.name().ok()
     } else {
@@ -104,7 +104,7 @@ pub(crate) fn record_after_probe(cx: &Context) {
 }
 
 /// Withdraws this node's vote. Otherwise other nodes would wait for its next ballot, and try to fetch WAL from it.
-pub(crate) fn withdraw_vote(cx: &Context, own: &NodeName) {
+pub fn withdraw_vote(cx: &Context, own: &NodeName) {
     let ballots = ballots::read_all(cx.cluster(), cx.deadline().at_most(STEP)).unwrap_or_default();
     if ballots.iter().any(|(node, ballot)| node == own && matches!(ballot, Ballot::Vote(..))) {
         let withdrawn = finish(ballots::begin_publishing(cx.cluster(), None), cx.deadline().at_most(STEP));
@@ -142,7 +142,7 @@ fn control_of_stopped(cx: &Context, ended: Ended, waits: bool) -> Option<Control
 }
 
 /// The position that this node had flushed as a primary, as of its last monitor.
-pub(crate) fn seen_as_primary(cx: &Context) -> Option<Position> {
+pub fn seen_as_primary(cx: &Context) -> Option<Position> {
     cx.notes.load().wal.flushed().map(last_before)
 }
 
@@ -218,7 +218,7 @@ fn end_of_stopped(cx: &Context, control: &ControlData, seen: Option<Position>, d
 }
 
 /// For a demotion: starts publishing the last position written by a primary that was stopped cleanly.
-pub(crate) fn record_checkpoint(cx: &Context, ending: Ending) -> Option<Publishing> {
+pub fn record_checkpoint(cx: &Context, ending: Ending) -> Option<Publishing> {
     let control = control_of_stopped(cx, ending.into(), false)?;
     let position =
         control.shutdown_checkpoint().filter(|_| cx.request.in_cluster() && !stopping::was_promoted_by_hand(cx))?;
@@ -258,7 +258,7 @@ fn record_permanently(
 
 /// Puts the published position on record when the data directory is gone. The node's next ballot will say that it
 /// has no data, and would overwrite that position.
-pub(crate) fn record_published_position(cx: &Context) {
+pub fn record_published_position(cx: &Context) {
     let Ok(own) = cx.node.name() else { return };
     if let Some((at, system)) = cx.records().reported(&own).or_warn(None) {
         record_permanently(cx, &own, at, system, None);
@@ -276,7 +276,7 @@ fn begin_lowering_score(cx: &Context, own: &NodeName) -> Option<Running> {
 
 /// Withdraws this node's final position once it is superseded; for the monitor of a streaming standby or of the
 /// cluster's primary. Returns whether no final position remains.
-pub(crate) fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
+pub fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
     let (own, shortly) = (cx.node.name()?, cx.deadline().at_most(3 * STEP));
     let (durable, ballots) =
         concurrently(|| safety_records::read(cx.cluster(), shortly), || ballots::read_all(cx.cluster(), shortly));
@@ -306,7 +306,7 @@ pub(crate) fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> 
 }
 
 /// Waits briefly until the position is published. A failure is a warning.
-pub(crate) fn finish_publishing(cx: &Context, leaving: Option<Publishing>) {
+pub fn finish_publishing(cx: &Context, leaving: Option<Publishing>) {
     let Some((position, publishing)) = leaving else { return };
     if let Err(error) = publishing.finish(cx.deadline().at_most(STEP)) {
         log::warn!("cannot publish the final position {position} as an attribute: {error}");

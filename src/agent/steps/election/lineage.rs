@@ -22,7 +22,7 @@ const NOTIFIED: Duration = Duration::from_secs(2);
 
 /// Forgets the manually created timeline, once the instance has been cloned or rewound, or the cluster has adopted
 /// the timeline.
-pub(crate) fn forget_timeline_by_hand(cx: &Context) {
+pub fn forget_timeline_by_hand(cx: &Context) {
     if promise::timeline_by_hand(cx.instance()).is_none() {
         return;
     }
@@ -33,28 +33,28 @@ pub(crate) fn forget_timeline_by_hand(cx: &Context) {
 
 /// This node's vote, cut back to the fork point if its timeline is not one of the cluster's, and withheld by a
 /// backup that has not caught up.
-pub(crate) fn limit_to_cluster_history(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
+pub fn limit_to_cluster_history(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
     let timeline = vote.reach().map(|reach| reach.position.timeline);
     let vote = timeline.and_then(|timeline| fork_of(cx, timeline, durable)).map_or(vote, Vote::Fork);
     restored::limit(cx, vote, Some(durable))
 }
 
 /// The same for an election, which another node may have begun on finding that all are on this timeline.
-pub(crate) fn adopt_or_limit(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
+pub fn adopt_or_limit(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
     let fork = vote.reach().and_then(|reach| adopt_or_find_fork(cx, reach.position.timeline, durable));
     restored::limit(cx, fork.map_or(vote, Vote::Fork), Some(durable))
 }
 
 /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
 /// no manual intervention or restore.
-pub(crate) fn known_cluster_timeline(cx: &Context) -> Option<Timeline> {
+pub fn known_cluster_timeline(cx: &Context) -> Option<Timeline> {
     let followed = cx.notes.load().stream.followed_timeline();
     let is_untouched = promise::timeline_by_hand(cx.instance()).is_none() && promise::wrote_on(cx.instance()).is_none();
     followed.max(promise::own_timeline(cx.instance())).filter(|_| is_untouched && !is_noted(cx.instance()))
 }
 
 /// Where `timeline` forked from the history on record, if an administrator created it.
-pub(crate) fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
+pub fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
     let record = durable.record.as_ref()?;
     let (by_hand, wrote_on) = (promise::timeline_by_hand(cx.instance()), promise::wrote_on(cx.instance()));
     let facts = TimelineFacts { timeline, record: &record.history, by_hand, wrote_on };
@@ -74,7 +74,7 @@ pub(crate) fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Op
 }
 
 /// [`fork_of`] for a standby without a primary. If all nodes have followed its timeline, that becomes the cluster's.
-pub(crate) fn adopt_or_find_fork(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
+pub fn adopt_or_find_fork(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
     let fork = fork_of(cx, timeline, durable)?;
     let is_shared = publish_and_compare(cx, timeline, durable).unwrap_or_else(|failure| {
         log::warn!("cannot see whether all nodes are on timeline {timeline}: {failure}");
@@ -126,18 +126,18 @@ fn publish_and_compare(cx: &Context, timeline: Timeline, durable: &Durable) -> R
 
 /// Writes the timeline number that this node's promotion will use to a file that survives a reboot. Returns false
 /// if that fails.
-pub(crate) fn promise_own(cx: &Context, timeline: Timeline) -> bool {
+pub fn promise_own(cx: &Context, timeline: Timeline) -> bool {
     is_promised(timeline, &promise::promise_own_timeline(cx.instance(), timeline, cx.deadline().at_most(QUESTIONS)))
 }
 
 /// Writes the number of a timeline that another node creates to a file that survives a reboot.
-pub(crate) fn promise(cx: &Context, timeline: Timeline, within: Duration) {
+pub fn promise(cx: &Context, timeline: Timeline, within: Duration) {
     is_promised(timeline, &promise::promise_timeline(cx.instance(), timeline, cx.deadline().at_most(within)));
 }
 
 /// After another node's promotion: writes the timeline number that it reserved on this node to the file, and
 /// returns it.
-pub(crate) fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>, Failure> {
+pub fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>, Failure> {
     let witnessed = reserved::by_node(cx.cluster(), cx.deadline().at_most(QUESTIONS))?;
     let reserved = witnessed.get(&cx.node.name()?).copied();
     if let Some(timeline) = reserved.filter(|timeline| promise::promised_timeline(cx.instance()) < Some(*timeline)) {
@@ -148,13 +148,7 @@ pub(crate) fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>,
 
 /// Reserves the timeline again that this node's promotion has made, if that is not on record. All nodes may have lost
 /// power before the others noted it, and they would take what they have received of it for an administrator's.
-pub(crate) fn reserve_unrecorded(
-    cx: &Context,
-    own: &NodeName,
-    timeline: Timeline,
-    durable: &Durable,
-    deadline: Deadline,
-) {
+pub fn reserve_unrecorded(cx: &Context, own: &NodeName, timeline: Timeline, durable: &Durable, deadline: Deadline) {
     let is_unrecorded = durable.record.as_ref().is_some_and(|record| record.history.last().timeline < timeline);
     let is_by_hand = || promise::timeline_by_hand(cx.instance()).is_some_and(|noted| noted.timeline == timeline);
     if !is_unrecorded || promise::own_timeline(cx.instance()) != Some(timeline) || is_by_hand() {
@@ -173,7 +167,7 @@ pub(crate) fn reserve_unrecorded(
 /// For a streaming standby: notes the timeline that the primary publishes as one of the cluster's. This covers a
 /// node that was absent when it was created, and a record that is lost or replaced by an old one. Checked once per
 /// timeline.
-pub(crate) fn promise_what_is_followed(cx: &Context, timeline: Option<Timeline>) {
+pub fn promise_what_is_followed(cx: &Context, timeline: Option<Timeline>) {
     let Some(timeline) = timeline.filter(|timeline| timeline.0 > 1) else { return };
     if cx.notes.load().stream.followed_timeline == Some(timeline.0) {
         return;

@@ -1,15 +1,15 @@
 //! Elections: standing as a candidate, voting, deciding, and the final position of a stopped node.
 
-pub(crate) mod candidacy;
-pub(crate) mod catch_up;
-pub(crate) mod conclusion;
-pub(crate) mod confirmation;
-pub(crate) mod exclusion;
-pub(crate) mod final_position;
-pub(crate) mod lineage;
+pub mod candidacy;
+pub mod catch_up;
+pub mod conclusion;
+pub mod confirmation;
+pub mod exclusion;
+pub mod final_position;
+pub mod lineage;
 mod misconfigured;
-pub(crate) mod notes;
-pub(crate) mod poll;
-pub(crate) mod reservation;
-pub(crate) mod unmonitored;
-pub(crate) mod voter;
+pub mod notes;
+pub mod poll;
+pub mod reservation;
+pub mod unmonitored;
+pub mod voter;

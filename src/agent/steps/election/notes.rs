@@ -19,7 +19,7 @@ use crate::types::{NodeName, Timeline};
 /// An election that takes several attempts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ElectionNotes {
+pub struct ElectionNotes {
     /// When the election that is still undecided began.
     pub(super) undecided_since_ms: Option<u64>,
     /// When Pacemaker last scheduled a promotion.
@@ -39,38 +39,38 @@ pub(crate) struct ElectionNotes {
 }
 
 impl ElectionNotes {
-    pub(crate) fn is_undecided(&self) -> bool {
+    pub fn is_undecided(&self) -> bool {
         self.undecided_since_ms.is_some()
     }
 
     /// Whether Pacemaker has scheduled a promotion within so many milliseconds.
-    pub(crate) fn was_held_within(&self, ms: u64) -> bool {
+    pub fn was_held_within(&self, ms: u64) -> bool {
         self.undecided_seen_ms.is_some_and(|held| ms_since_boot().abs_diff(held) < ms)
     }
 
     /// The candidate that Pacemaker last picked, if nobody has been promoted since.
-    pub(crate) fn picked(&self) -> Option<NodeName> {
+    pub fn picked(&self) -> Option<NodeName> {
         self.picked.as_ref()?.parse().ok()
     }
 
     /// How many times in a row Pacemaker has picked this node, which is `own`, without a promotion.
-    pub(crate) fn times_picked_itself(&self, own: &NodeName) -> u32 {
+    pub fn times_picked_itself(&self, own: &NodeName) -> u32 {
         if self.picked().as_ref() == Some(own) { self.picked_times } else { 0 }
     }
 
     /// The timeline that was reserved on this node when it was last notified of a promotion.
-    pub(crate) fn reserved_timeline(&self) -> Option<Timeline> {
+    pub fn reserved_timeline(&self) -> Option<Timeline> {
         self.reserved_timeline.map(Timeline)
     }
 
     /// Forgets the undecided election, which is decided or over.
-    pub(crate) fn forget(&mut self) {
+    pub fn forget(&mut self) {
         (self.undecided_since_ms, self.undecided_seen_ms) = (None, None);
         self.undecided_voters.clear();
         (self.picked, self.candidate) = (None, false);
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::FinalStop {
             self.forget();
         }
@@ -80,7 +80,7 @@ impl ElectionNotes {
 /// Whether the cluster may have continued without this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct PresenceNotes {
+pub struct PresenceNotes {
     /// This node has published that its instance is running in the cluster, and no final position of it is on record
     /// any more.
     #[serde(rename = "here")]
@@ -101,7 +101,7 @@ pub(crate) struct PresenceNotes {
 
 impl PresenceNotes {
     /// Whether this node has published that its instance runs in the cluster.
-    pub(crate) fn is_established(&self) -> bool {
+    pub fn is_established(&self) -> bool {
         self.established
     }
 
@@ -110,7 +110,7 @@ impl PresenceNotes {
         self.doubted_timeline = None;
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         // Before a probe, this node may have been out of the cluster while its instance kept running.
         if matches!(event, Event::Probe | Event::Start | Event::AttributesLost) {
             self.established = false;
@@ -121,7 +121,7 @@ impl PresenceNotes {
 /// A standby that is not streaming.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct NotStreamingNote {
+pub struct NotStreamingNote {
     /// When that was seen first.
     #[serde(rename = "since_ms")]
     pub(super) since: Timer,
@@ -132,7 +132,7 @@ pub(crate) struct NotStreamingNote {
 /// What a standby's last monitors knew of its upstream.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct StreamNotes {
+pub struct StreamNotes {
     /// The timeline that this standby follows, confirmed as the cluster's.
     pub(super) followed_timeline: Option<u32>,
     /// Until when this standby's upstream is trusted to be the cluster's primary, as long as it keeps streaming.
@@ -145,16 +145,16 @@ pub(crate) struct StreamNotes {
 
 impl StreamNotes {
     /// The timeline that this standby follows, confirmed as the cluster's.
-    pub(crate) fn followed_timeline(&self) -> Option<Timeline> {
+    pub fn followed_timeline(&self) -> Option<Timeline> {
         self.followed_timeline.map(Timeline)
     }
 
     /// How many monitors in a row found this standby not streaming.
-    pub(crate) fn monitors_without(&self) -> u32 {
+    pub fn monitors_without(&self) -> u32 {
         self.monitors_without
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Start {
             (self.followed_timeline, self.monitors_without) = (None, 0);
         }

@@ -17,7 +17,7 @@ use crate::sys::{Pace, concurrently, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, Vote};
 
 /// Casts this node's vote in `pre-promote`, and decides the election if all votes are in.
-pub(crate) fn hold(cx: &Context) {
+pub fn hold(cx: &Context) {
     let result = match cx.request.notification.promote.as_slice() {
         [candidate] => vote_and_decide(cx, candidate).and_then(|()| withdraw_if_misconfigured(cx, candidate)),
         others => Err(Failure::generic(format!("{} nodes are to be promoted; set promoted-max=1", others.len()))),
@@ -142,7 +142,7 @@ fn tally_with_own_vote(cx: &Context, own: &NodeName) -> Tally {
 
 /// After a failed promotion. A refusal may have been left to a node whose notifications fail, which must not cost a
 /// failure in every round.
-pub(crate) fn stop_waiting_for_new_votes(cx: &Context) {
+pub fn stop_waiting_for_new_votes(cx: &Context) {
     if cx.request.in_cluster() {
         forget_counted(cx).unwrap_or_else(|error| log::warn!("election: cannot stop waiting for new votes: {error}"));
     }
@@ -194,7 +194,7 @@ fn note_election(cx: &Context, candidate: &NodeName, is_own: bool, among: &[Node
 }
 
 /// The verdict of a round, with `election_timeout` counted over all attempts.
-pub(crate) fn judge_and_note_voters(cx: &Context, round: Round<'_>) -> Result<Verdict, Failure> {
+pub fn judge_and_note_voters(cx: &Context, round: Round<'_>) -> Result<Verdict, Failure> {
     let verdict = cx.count().verdict(round, &|votes| track_timeout(cx, votes))?;
     log::debug!("verdict of the election: {verdict:?}, from {round:?}");
     Ok(verdict)
@@ -233,6 +233,6 @@ fn write_scores(cx: &Context, changes: &[(NodeName, Score)]) -> Result<bool, Fai
 
 /// Sets the scores so that `other` is promoted instead of this node, which is stuck. Pacemaker computes a new
 /// transition after the failed promotion.
-pub(crate) fn yield_to(cx: &Context, other: &NodeName) -> Result<(), Failure> {
+pub fn yield_to(cx: &Context, other: &NodeName) -> Result<(), Failure> {
     write_scores(cx, &[(other.clone(), Score::ELECTED), (cx.node.name()?, Score::CANDIDATE)]).map(drop)
 }

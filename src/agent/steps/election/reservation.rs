@@ -16,7 +16,7 @@ use crate::types::{Failure, NodeName, Timeline};
 
 /// The timeline number that a promotion will use, and the other nodes that hold the reservation.
 #[derive(Debug)]
-pub(crate) struct Reserved {
+pub struct Reserved {
     timeline: Timeline,
     keepers: Vec<NodeName>,
     /// This node has also written the number to its own file.
@@ -38,7 +38,7 @@ fn announce(cx: &Context, timeline: Timeline) -> Result<(), Failure> {
 
 /// Announces the timeline with which this site takes over. Should it lose the ticket before the record is written, that
 /// keeps it from following the other site again.
-pub(crate) fn announce_activation(cx: &Context, own: Timeline, used: Option<Timeline>) -> Result<(), Failure> {
+pub fn announce_activation(cx: &Context, own: Timeline, used: Option<Timeline>) -> Result<(), Failure> {
     let next = next_timeline(own, used);
     log::info!("taking over from the other site, on timeline {next}");
     record::announce(cx.cluster(), next, cx.deadline()).map_err(Failure::of)
@@ -55,7 +55,7 @@ pub(crate) fn announce_activation(cx: &Context, own: Timeline, used: Option<Time
 /// its timeline from one that an administrator created: this node's file, the reservation on another node, or else
 /// the cluster configuration. Changing the configuration makes Pacemaker compute a new transition, so it is the
 /// last resort.
-pub(crate) fn reserve_timeline(
+pub fn reserve_timeline(
     cx: &Context,
     own: Timeline,
     used: Option<Timeline>,
@@ -92,7 +92,7 @@ fn keep_number(cx: &Context, timeline: Timeline, keepers: &[NodeName]) -> Result
 
 /// After the promotion, announces the timeline in the cluster configuration if this node could not write its own
 /// file. Reservations on other nodes do not survive the loss of all of them before this primary's first monitor.
-pub(crate) fn announce_what_is_not_noted(cx: &Context, reserved: &Reserved) {
+pub fn announce_what_is_not_noted(cx: &Context, reserved: &Reserved) {
     if !reserved.promised && !reserved.keepers.is_empty() {
         announce(cx, reserved.timeline).unwrap_or_else(|why| log::warn!("{why}"));
     }
@@ -103,7 +103,7 @@ pub(crate) fn announce_what_is_not_noted(cx: &Context, reserved: &Reserved) {
 /// history of an abandoned timeline there. The skipped numbers get placeholder history files, because standbys
 /// request them from this server, which does not search its archive on their behalf. If this fails, the action is
 /// killed first, or the server accepts no connections, the first monitor puts the timeline on record.
-pub(crate) fn reserve_what_was_taken(cx: &Context, session: Option<&Session>, reserved: &Reserved) {
+pub fn reserve_what_was_taken(cx: &Context, session: Option<&Session>, reserved: &Reserved) {
     let deadline = cx.deadline().at_most(Duration::from_secs(2));
     let taken = session.and_then(|session| standbys::sending(session, deadline).ok()).map(|sending| sending.timeline);
     cx.notes.change(|notes| notes.rejoin.note_promotion(taken.unwrap_or(reserved.timeline), reserved.is_covered));

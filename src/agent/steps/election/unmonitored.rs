@@ -24,7 +24,7 @@ const LONG_AGO_MS: i64 = -3_600_000;
 const TIME: Duration = Duration::from_secs(3);
 
 /// Notes that a recurring monitor has found the instance running.
-pub(crate) fn note_monitored(cx: &Context) {
+pub fn note_monitored(cx: &Context) {
     let now = now();
     let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
     if !cx.notes.load().presence.monitored_ms.is_some_and(is_fresh) {
@@ -44,7 +44,7 @@ fn note_watched(cx: &Context, watched: Option<i64>) {
 
 /// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
 /// precede the next recurring monitor and that starts the server, has it started, or votes.
-pub(crate) fn disqualify_if_unmonitored(cx: &Context) {
+pub fn disqualify_if_unmonitored(cx: &Context) {
     let watched = cx.notes.load().presence.monitored_ms;
     if went_unmonitored(watched, now()) && !processes::is_running(cx.instance()) {
         if let Err(failure) = disqualify_unmonitored(cx) {
@@ -58,7 +58,7 @@ pub(crate) fn disqualify_if_unmonitored(cx: &Context) {
 /// For a probe that found the server down: disqualifies a standby in maintenance mode, or records the last
 /// primary's final position. In maintenance mode nothing starts the server after a reboot, and no monitor of the
 /// primary notices.
-pub(crate) fn record_down_in_maintenance(cx: &Context) {
+pub fn record_down_in_maintenance(cx: &Context) {
     let deadline = cx.deadline().at_most(TIME);
     let own = if cx.request.in_cluster() && data_directory::missing(cx.instance()).is_none() {
         cx.node.name().ok()

@@ -29,7 +29,7 @@ const FROZEN: Duration = Duration::from_secs(2);
 
 /// Publishes this node's vote. Returns it with what is on record, unless the vote did not need that: each query
 /// adds a few percent to the outage of a switchover.
-pub(crate) fn cast_vote(
+pub fn cast_vote(
     cx: &Context,
     own: &NodeName,
     among: &[NodeName],
@@ -217,7 +217,7 @@ pub(super) fn settled_position(cx: &Context, session: Option<&Session>) -> Optio
 
 /// This node's position for `promote`, once it has settled or the time is up. Terminates clients that block the
 /// replay.
-pub(crate) fn unblock_and_await_position(cx: &Context, session: Option<&Session>) -> Result<Vote, Failure> {
+pub fn unblock_and_await_position(cx: &Context, session: Option<&Session>) -> Result<Vote, Failure> {
     let mut pace = Pace::up_to(Duration::from_millis(50));
     let look = || position::vote_with_fallback(cx.instance(), session, cx.deadline());
     loop {

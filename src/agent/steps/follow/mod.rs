@@ -4,7 +4,7 @@
 //! monitor that looks, by the next start notification, or by the standby's own start. Nothing here fails an action: a
 //! problem is logged once.
 
-pub(crate) mod notes;
+pub mod notes;
 
 use std::time::{Duration, Instant};
 
@@ -34,7 +34,7 @@ pub(super) type Problem = String;
 pub(super) const FIXED: &str = "primary_conninfo is given on the server's command line; remove it from start_opts";
 
 /// Follows the promoted node named in the notification of a promotion.
-pub(crate) fn after_promotion(cx: &Context) {
+pub fn after_promotion(cx: &Context) {
     let promoted = cx.request.notification.promote.as_slice();
     if follows_promoted(cx) && cx.node.name().is_ok_and(|own| leader(&own, promoted).is_some()) {
         note_problem(cx, follow_by_itself(cx, Some(promoted)));
@@ -42,14 +42,14 @@ pub(crate) fn after_promotion(cx: &Context) {
 }
 
 /// Follows a node that is about to be promoted. Should it not be, a monitor finds the one that is.
-pub(crate) fn follow_candidate(cx: &Context, candidate: &NodeName) {
+pub fn follow_candidate(cx: &Context, candidate: &NodeName) {
     cx.notes.change(|notes| notes.follow.follows_candidate = true);
     note_problem(cx, follow_by_itself(cx, Some(std::slice::from_ref(candidate))));
 }
 
 /// Rechecks the upstream after a start on any node: an old primary that is back as a standby looks like a valid
 /// upstream to a standby that still points at it.
-pub(crate) fn after_start(cx: &Context) {
+pub fn after_start(cx: &Context) {
     if follows_promoted(cx) {
         note_problem(cx, follow_by_itself(cx, None));
     }
@@ -57,7 +57,7 @@ pub(crate) fn after_start(cx: &Context) {
 
 /// Sets `application_name` to this node's name, by which the primary recognises it. A manual base backup carries
 /// the name of its source node, or none.
-pub(crate) fn correct_own_name(cx: &Context, session: &Session) {
+pub fn correct_own_name(cx: &Context, session: &Session) {
     if follows_promoted(cx) {
         note_problem(cx, name_itself(cx, session, cx.deadline().at_most(PATIENCE)));
     }
@@ -80,7 +80,7 @@ fn name_itself(cx: &Context, session: &Session, deadline: Deadline) -> Result<()
 
 /// Retargets a standby that is not streaming. One that streams is checked after a problem, and `every` so often: its
 /// upstream may be a former primary, if a notification has gone wrong.
-pub(crate) fn correct_upstream(cx: &Context, session: &Session, every: Duration) {
+pub fn correct_upstream(cx: &Context, session: &Session, every: Duration) {
     if !follows_promoted(cx) {
         return;
     }
@@ -100,7 +100,7 @@ pub(crate) fn correct_upstream(cx: &Context, session: &Session, every: Duration)
 }
 
 /// Whether the agent manages the upstream: in a cluster, with `follow=promoted`.
-pub(crate) fn follows_promoted(cx: &Context) -> bool {
+pub fn follows_promoted(cx: &Context) -> bool {
     cx.request.in_cluster() && cx.request.parameters.follow() == Ok(Follow::Promoted)
 }
 
@@ -165,7 +165,7 @@ pub(super) fn problem(error: impl ToString) -> Problem {
 }
 
 /// The standby's current `primary_conninfo`.
-pub(crate) fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
+pub fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
     let upstream = upstream::read(session, deadline).map_err(problem)?;
     upstream.ok_or_else(|| "the agent's role may not see primary_conninfo; grant it pg_monitor".to_owned())
 }

@@ -7,7 +7,7 @@ use crate::agent::notes::{Event, Timer};
 /// When `primary_conninfo` is checked again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct FollowNotes {
+pub struct FollowNotes {
     /// When this standby last asked the cluster whom to follow.
     #[serde(rename = "asked_whom_to_follow_ms")]
     pub(super) asked: Option<Timer>,
@@ -20,11 +20,11 @@ pub(crate) struct FollowNotes {
 
 impl FollowNotes {
     /// The upstream may be another standby, so the next monitor asks whom to follow even if this one streams.
-    pub(crate) fn doubt_upstream(&mut self) {
+    pub fn doubt_upstream(&mut self) {
         (self.follows_candidate, self.asked) = (true, None);
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if let Event::ParametersChanged { follows_promoted } = event {
             self.follows_candidate |= follows_promoted;
             self.asked = None;

@@ -25,18 +25,18 @@ use crate::types::{Lsn, Moment, NodeName, Position, Role, Score, Stored, Timelin
 const WRITE: Duration = Duration::from_secs(2);
 
 /// What one monitor of the primary has observed.
-pub(crate) struct Look<'a> {
-    pub(crate) own: &'a NodeName,
+pub struct Look<'a> {
+    pub own: &'a NodeName,
     /// The end of the primary's WAL, if known.
-    pub(crate) at: Option<Position>,
-    pub(crate) connected: &'a [Connected],
-    pub(crate) scores: &'a BTreeMap<NodeName, Score>,
-    pub(crate) maxlag: Option<u64>,
-    pub(crate) away_for: &'a BTreeMap<NodeName, Duration>,
+    pub at: Option<Position>,
+    pub connected: &'a [Connected],
+    pub scores: &'a BTreeMap<NodeName, Score>,
+    pub maxlag: Option<u64>,
+    pub away_for: &'a BTreeMap<NodeName, Duration>,
 }
 
 /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
-pub(crate) fn plan_changes(cx: &Context, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
+pub fn plan_changes(cx: &Context, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
     let known = notes.scoring.members.clone().unwrap_or_default();
     let mut disqualified: BTreeSet<NodeName> = parsed(&known.disqualified);
     let nodes: BTreeSet<_> = parsed(&known.nodes).into_iter().chain(look.scores.keys().cloned()).collect();
@@ -58,7 +58,7 @@ fn begin_of(cx: &Context, timeline: Timeline) -> Lsn {
 }
 
 /// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
-pub(crate) fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
+pub fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
     let now = Timer::now();
     let since = |node: &NodeName| notes.absences.missing.get(node.as_str()).copied().unwrap_or(now);
     notes.absences.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).collect();
@@ -82,7 +82,7 @@ pub(crate) fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes
 /// It may write the CIB: it restores the record of synchronous commits, removes an obsolete announcement, and confirms
 /// disqualifications. If the record of the last primary is out of date, as in a restored old configuration,
 /// [`super::publication::publish_timeline`] then rewrites it.
-pub(crate) fn reread_and_repair_records(
+pub fn reread_and_repair_records(
     cx: &Context,
     own: &NodeName,
     timeline: Option<Timeline>,
@@ -142,7 +142,7 @@ fn is_out_of_date(cx: &Context, durable: &Durable, own: &NodeName, timeline: Tim
 }
 
 /// The disqualified nodes that are streaming now, and will have all WAL after a clean shutdown.
-pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec<String> {
+pub fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec<String> {
     let disqualified = cx.notes.load().scoring.members.unwrap_or_default().disqualified;
     if disqualified.is_empty() || !standbys::shutdown_awaits_receivers(session, cx.deadline().at_most(WRITE)) {
         return Vec::new();
@@ -155,7 +155,7 @@ pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec
 
 /// Reinstates the nodes that received all remaining WAL at this node's demotion, once its final position is on
 /// record. The cluster continues with them, and this node must know that if it comes back alone.
-pub(crate) fn reinstate_after_handover(cx: &Context, deadline: Deadline) {
+pub fn reinstate_after_handover(cx: &Context, deadline: Deadline) {
     for node in parsed(&cx.notes.load().wal.handed_to) {
         match finish(safety_records::begin_writing_disqualification(cx.cluster(), &node, None), deadline.at_most(WRITE))
         {
@@ -202,7 +202,7 @@ fn write_changes(
 }
 
 /// How long each node has been absent, according to this primary's monitors.
-pub(crate) fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
+pub fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
     notes.absences.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, since.elapsed()))).collect()
 }
 

@@ -33,7 +33,7 @@ const RECONNECTION: Duration = Duration::from_secs(7);
 /// shortens the shutdown, and a clean shutdown sends its WAL only to standbys that are connected then.
 ///
 /// If this is a healthy primary that hands over, returns its successor, or this node if none is planned.
-pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
+pub fn prepare_demotion(cx: &Context) -> Option<NodeName> {
     let own = cx.node.name().ok()?;
     if !cx.request.notification.demote.contains(&own) {
         return None;
@@ -82,7 +82,7 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
 }
 
 /// Whether this node is to be demoted, and its server is gone.
-pub(crate) fn has_crashed(cx: &Context) -> bool {
+pub fn has_crashed(cx: &Context) -> bool {
     let is_demoted = cx.node.name().is_ok_and(|own| cx.request.notification.demote.contains(&own));
     is_demoted && processes::postmaster(cx.instance()).is_none()
 }

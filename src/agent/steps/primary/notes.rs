@@ -29,7 +29,7 @@ type SeenWal = (Postmaster, u64);
 /// Who made this server a primary.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct OriginNotes {
+pub struct OriginNotes {
     /// The postmaster that the agent promoted. It is the cluster's primary for as long as it lives.
     pub(super) promoted_server: Option<Postmaster>,
     /// The monitor has found that this primary was promoted manually.
@@ -40,25 +40,25 @@ pub(crate) struct OriginNotes {
 
 impl OriginNotes {
     /// The postmaster that the agent promoted. It is the cluster's primary for as long as it lives.
-    pub(crate) fn promoted_server(&self) -> Option<Postmaster> {
+    pub fn promoted_server(&self) -> Option<Postmaster> {
         self.promoted_server
     }
 
     /// For a postmaster that is the cluster's primary without a promotion of its own, as after a restart in place.
-    pub(crate) fn note_promoted_server(&mut self, server: Option<Postmaster>) {
+    pub fn note_promoted_server(&mut self, server: Option<Postmaster>) {
         self.promoted_server = server;
     }
 
-    pub(crate) fn is_by_hand(&self) -> bool {
+    pub fn is_by_hand(&self) -> bool {
         self.by_hand
     }
 
     /// The server that was asked to promote and has not finished, and whether it hangs.
-    pub(crate) fn pending_promotion(&self) -> Option<(Postmaster, bool)> {
+    pub fn pending_promotion(&self) -> Option<(Postmaster, bool)> {
         self.promotion.as_ref().map(|note| (note.postmaster, note.hangs))
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Start {
             self.by_hand = false;
         }
@@ -71,7 +71,7 @@ impl OriginNotes {
 /// A promotion that was requested. The server may complete it at any moment, whatever became of the requesting action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct PromotionNote {
+pub struct PromotionNote {
     /// The request applies to this server only.
     pub(super) postmaster: Postmaster,
     /// The promotion made no progress.
@@ -81,7 +81,7 @@ pub(crate) struct PromotionNote {
 /// Where this primary's WAL ends, and who else has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct WalNotes {
+pub struct WalNotes {
     /// The timeline and end of the WAL that this primary had flushed at its last monitor. It is the fallback for a stop
     /// that cannot read the WAL.
     pub(super) flushed: Option<(u32, u64)>,
@@ -93,22 +93,22 @@ pub(crate) struct WalNotes {
 
 impl WalNotes {
     /// What this server had flushed at its last monitor, if that was as a primary.
-    pub(crate) fn flushed(&self) -> Option<Position> {
+    pub fn flushed(&self) -> Option<Position> {
         let (timeline, end) = self.flushed?;
         Some(Position { timeline: Timeline(timeline), end: Lsn(end) })
     }
 
     /// The standbys that were level with this primary at its last monitor.
-    pub(crate) fn close_standbys(&self) -> &[String] {
+    pub fn close_standbys(&self) -> &[String] {
         &self.close
     }
 
     /// Notes the disqualified nodes to which the shutdown of a demotion has sent all WAL.
-    pub(crate) fn note_handed_to(&mut self, nodes: Vec<String>) {
+    pub fn note_handed_to(&mut self, nodes: Vec<String>) {
         self.handed_to = nodes;
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Recovered {
             self.flushed = None;
         }
@@ -121,13 +121,13 @@ impl WalNotes {
 /// The standbys that this primary may have to disqualify.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct AbsenceNotes {
+pub struct AbsenceNotes {
     /// Nodes that the primary's monitor finds disconnected, with the time at which it first did.
     pub(super) missing: BTreeMap<String, Timer>,
 }
 
 impl AbsenceNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         // A node's absence from this primary says nothing about the next one.
         if event == Event::SteppedDown {
             self.missing.clear();
@@ -138,7 +138,7 @@ impl AbsenceNotes {
 /// What the primary's last monitor knew of the other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ScoringNotes {
+pub struct ScoringNotes {
     /// Nodes that voted for this primary, were the primary before it, or have followed it. A lost node has no score to
     /// show that.
     pub(super) followers: Vec<String>,
@@ -163,16 +163,16 @@ pub(crate) struct ScoringNotes {
 
 impl ScoringNotes {
     /// The nodes that should stream from this primary.
-    pub(crate) fn followers(&self) -> Vec<NodeName> {
+    pub fn followers(&self) -> Vec<NodeName> {
         self.followers.iter().filter_map(|name| name.parse().ok()).collect()
     }
 
     /// For the winner of an election, before its first monitor.
-    pub(crate) fn expect_followers<'a>(&mut self, nodes: impl Iterator<Item = &'a NodeName>) {
+    pub fn expect_followers<'a>(&mut self, nodes: impl Iterator<Item = &'a NodeName>) {
         self.followers = nodes.map(ToString::to_string).collect();
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::AttributesLost | Event::SteppedDown) {
             (self.members, self.scores) = (None, None);
         }
@@ -192,7 +192,7 @@ impl ScoringNotes {
 
 /// Promotion scores as they were read from the cluster, so that not every monitor has to start a program for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ScoreMemory {
+pub struct ScoreMemory {
     /// When they were read.
     #[serde(rename = "read_ms")]
     pub(super) read: Timer,
@@ -207,7 +207,6 @@ impl ScoreMemory {
     const TRUSTED: Duration = Duration::from_secs(10);
 
     /// Whether the scores can be trusted, given the current WAL senders.
-    #[must_use]
     pub(super) fn is_fresh(&self, senders: &str) -> bool {
         !self.read.has_run(Self::TRUSTED) && self.senders == senders
     }
@@ -215,7 +214,7 @@ impl ScoreMemory {
 
 /// The nodes, as they were read from the cluster configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct KnownNodes {
+pub struct KnownNodes {
     /// When they were read.
     #[serde(rename = "read_ms")]
     pub(super) read: Timer,
@@ -231,7 +230,6 @@ impl KnownNodes {
     const TRUSTED: Duration = Duration::from_secs(60);
 
     /// Whether it can be trusted. A time in the future is from before a boot, or set by [`Self::expire`].
-    #[must_use]
     pub(super) fn is_fresh(&self) -> bool {
         self.read.is_due() && !self.read.has_run(Self::TRUSTED)
     }
@@ -245,7 +243,7 @@ impl KnownNodes {
 /// What this primary has published.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct PublishedNotes {
+pub struct PublishedNotes {
     /// The timeline that this node has published as a primary.
     #[serde(rename = "published_timeline")]
     pub(super) timeline: Option<u32>,
@@ -263,11 +261,11 @@ pub(crate) struct PublishedNotes {
 
 impl PublishedNotes {
     /// The timeline that this node has published as the primary.
-    pub(crate) fn timeline(&self) -> Option<Timeline> {
+    pub fn timeline(&self) -> Option<Timeline> {
         self.timeline.map(Timeline)
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::AttributesLost | Event::SteppedDown) {
             self.timeline = None;
         }
@@ -283,7 +281,7 @@ impl PublishedNotes {
 /// The facts for the next entry of the promotion history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct HistoryNotes {
+pub struct HistoryNotes {
     /// When this server was promoted, in milliseconds since the Unix epoch, until that is on record.
     pub(super) promoted_at_ms: Option<u64>,
     /// The nodes that notifications have shown as promoted since this instance was started.
@@ -296,7 +294,7 @@ pub(crate) struct HistoryNotes {
 }
 
 impl HistoryNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::SteppedDown {
             (self.promoted_at_ms, self.handover_to, self.awaits_address_since) = (None, None, None);
         }

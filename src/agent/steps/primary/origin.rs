@@ -22,7 +22,7 @@ use crate::types::{Failure, History, NodeName, Position, Record, Role, Stored, T
 
 /// Determines who promoted this server, and notes the result. Once the cluster is known to have done it, no further
 /// queries are made.
-pub(crate) fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
+pub fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
     if cx.runs_promoted_server() {
         return Ok(Origin::Ours);
     }
@@ -108,7 +108,7 @@ fn note_wrote_on(cx: &Context, from: Option<Position>, deadline: Deadline) {
 
 /// For a primary's monitor: the condition to report if the cluster did not promote this instance, or if that is
 /// unknown. The monitor then publishes nothing else about this node or others.
-pub(crate) fn settle_and_warn(cx: &Context, session: &Session) -> Option<Condition> {
+pub fn settle_and_warn(cx: &Context, session: &Session) -> Option<Condition> {
     let why = match settle(cx, session, cx.deadline().at_most(QUESTIONS)) {
         Ok(Origin::Ours) => return None,
         Ok(Origin::ByHand) => by_hand_in_words(cx),
@@ -123,7 +123,7 @@ pub(crate) fn settle_and_warn(cx: &Context, session: &Session) -> Option<Conditi
 }
 
 /// The message for an instance that was promoted or started manually, with what to do.
-pub(crate) fn by_hand_in_words(cx: &Context) -> String {
+pub fn by_hand_in_words(cx: &Context) -> String {
     let node = cx.node.name().map_or_else(|_| "NODE".to_owned(), |own| own.to_string());
     format!(
         "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it \
@@ -133,7 +133,7 @@ pub(crate) fn by_hand_in_words(cx: &Context) -> String {
 }
 
 /// Lets `pgbaton health` know the server that is the cluster's primary.
-pub(crate) fn tell_health_checks(cx: &Context) {
+pub fn tell_health_checks(cx: &Context) {
     let Some(server) = cx.notes.load().origin.promoted_server else { return };
     if let Err(error) = marks::publish_promoted(&cx.request.resource, server) {
         log::warn!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary");

@@ -8,7 +8,6 @@ use crate::agent::notes::Event;
 use crate::agent::steps::election::confirmation::{self, Confirmation, Elected};
 use crate::agent::steps::election::poll;
 use crate::agent::steps::election::reservation::{self, Reserved};
-use crate::agent::steps::report::reason_kind;
 use crate::agent::steps::server::overrides;
 use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
@@ -22,14 +21,14 @@ use crate::policy::lifecycle::overrides::{Archive, holds_up_promotion};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
 use crate::policy::lifecycle::raised::Lower;
-use crate::policy::reason_kind::ReasonKind;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, now};
+use crate::types::ReasonKind;
 use crate::types::{Failure, NodeName, Position, Timeline};
 
 /// How an attempt to promote the server has ended, unless it has failed.
 #[derive(Debug)]
-pub(crate) enum Attempt {
+pub enum Attempt {
     /// The server takes writes.
     Promoted,
     /// The server was stopped. It must be started with the new options, and the attempt repeated.
@@ -63,7 +62,7 @@ enum Obstacle {
 
 /// Promotes the standby, or stops it if it must be restarted with other options first. `elected` carries the result
 /// of the election from one attempt to the next.
-pub(crate) fn promote_standby(
+pub fn promote_standby(
     cx: &Context,
     session: Option<&Session>,
     launched: &mut Launching,
@@ -223,12 +222,7 @@ fn note_that_it_hangs(cx: &Context) {
 
 /// Fails if the server makes no progress, and either another node has as much WAL or a restart would help. Such a
 /// candidate is no better than a lost one. In the first case the scores are changed in favour of the other node.
-pub(crate) fn yield_if_stuck(
-    cx: &Context,
-    watch: &mut Watch,
-    stand_ins: &[NodeName],
-    waits_for: &str,
-) -> Result<(), Failure> {
+pub fn yield_if_stuck(cx: &Context, watch: &mut Watch, stand_ins: &[NodeName], waits_for: &str) -> Result<(), Failure> {
     let idle = watch.idle_for();
     // This runs every few milliseconds of every promotion, so the processes are examined only after a stall.
     let suspended = if idle < STALLED { None } else { progress::suspended_follower(cx.instance()) };
@@ -268,7 +262,7 @@ fn await_free_space(cx: &Context) -> Result<(), Failure> {
     while let Some(lack) = volume::lack_of_space_to_promote(cx.instance(), cx.deadline()) {
         let has_time = pace.step(patience);
         if !has_time {
-            return Err(reason_kind::note(cx, ReasonKind::VolumeFull, Failure::generic(lack)));
+            return Err(Failure::generic(lack).with_kind(ReasonKind::VolumeFull));
         }
         if !reported {
             log::warn!("waiting for free space: {lack}");

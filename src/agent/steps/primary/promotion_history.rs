@@ -20,7 +20,7 @@ const BRIEFLY: Duration = Duration::from_secs(1);
 const ADDRESS: Duration = Duration::from_secs(300);
 
 /// After an operation: notes the primaries that this instance has run beside, which tells a failover from a cold start.
-pub(crate) fn note_primaries(cx: &Context, done: Operation, notes: &mut HistoryNotes) {
+pub fn note_primaries(cx: &Context, done: Operation, notes: &mut HistoryNotes) {
     let planned = &cx.request.notification;
     let has_new_one = done == Operation::Promote && !cx.is_candidate();
     let new = if has_new_one { &planned.promote[..] } else { &[] };
@@ -32,7 +32,7 @@ pub(crate) fn note_primaries(cx: &Context, done: Operation, notes: &mut HistoryN
 }
 
 /// Tells the successor that this primary has served until now.
-pub(crate) fn announce_handover(cx: &Context, successor: &NodeName) {
+pub fn announce_handover(cx: &Context, successor: &NodeName) {
     call_off_handover(cx);
     let notes = cx.notes.load();
     let Some(timeline) = notes.published.timeline.or(notes.wal.flushed.map(|(timeline, _)| timeline)) else { return };
@@ -41,7 +41,7 @@ pub(crate) fn announce_handover(cx: &Context, successor: &NodeName) {
 }
 
 /// Takes back a handover that no demotion has followed, or a later failover would pass for a switchover.
-pub(crate) fn call_off_handover(cx: &Context) {
+pub fn call_off_handover(cx: &Context) {
     if let Some(successor) = cx.notes.load().history.handover_to.and_then(|name| name.parse().ok()) {
         tell(cx, &successor, None);
         cx.notes.change(|notes| notes.history.handover_to = None);
@@ -58,7 +58,7 @@ fn tell(cx: &Context, successor: &NodeName, handover: Option<(Timeline, Duration
 
 /// Writes the record together with the entry for this node's promotion. Returns false if the record is still to be
 /// written, for which half of the time is left.
-pub(crate) fn enter_with_record(cx: &Context, record: &Record, before: Option<&Record>, deadline: Deadline) -> bool {
+pub fn enter_with_record(cx: &Context, record: &Record, before: Option<&Record>, deadline: Deadline) -> bool {
     let Some(at) = cx.notes.load().history.promoted_at_ms.map(Duration::from_millis) else { return false };
     let entered = enter(cx, at, record, before, deadline.at_most(deadline.remaining() / 2));
     entered.map_err(|error| log::warn!("this promotion was not entered in the promotion history: {error}")).is_ok()
@@ -88,7 +88,7 @@ fn enter(
 }
 
 /// For the monitors after a switchover: adds the time that clients have waited for the address.
-pub(crate) fn add_wait_for_address(cx: &Context) {
+pub fn add_wait_for_address(cx: &Context) {
     let Some(since) = cx.notes.load().history.awaits_address_since else { return };
     let is_settled = amend(cx, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
         log::warn!("the promotion history may lack the time until the address had started: {error}");

@@ -19,7 +19,7 @@ use crate::types::{Failure, Record, Stored, Timeline};
 
 /// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
 /// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
-pub(crate) fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
+pub fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
     promotion_history::call_off_handover(cx);
     if cx.notes.load().published.timeline == Some(timeline.0) {
         return;
@@ -73,7 +73,7 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadlin
 }
 
 /// Withdraws the timeline and oldest WAL that this node published as a primary.
-pub(crate) fn withdraw(cx: &Context) {
+pub fn withdraw(cx: &Context) {
     let has_oldest = cx.request.in_cluster() && cx.notes.load().published.oldest.is_some();
     let mut started = begin_withdrawing(cx);
     started.extend(has_oldest.then(|| wal_retention::begin_publishing_oldest(cx.cluster(), None).ok()).flatten());
@@ -83,7 +83,7 @@ pub(crate) fn withdraw(cx: &Context) {
 
 /// Starts withdrawing the published timeline, so that a demotion can continue meanwhile. Without it, other nodes
 /// ignore the published oldest WAL.
-pub(crate) fn begin_withdrawing(cx: &Context) -> Vec<Running> {
+pub fn begin_withdrawing(cx: &Context) -> Vec<Running> {
     if !cx.request.in_cluster() {
         return Vec::new();
     }
@@ -93,7 +93,7 @@ pub(crate) fn begin_withdrawing(cx: &Context) -> Vec<Running> {
 
 /// Waits briefly for the withdrawal; a failure is a warning. If the action is killed first, the notes remain for
 /// the next one.
-pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
+pub fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
     let shortly = cx.deadline().at_most(Duration::from_secs(1));
     for running in started {
         if let Err(error) = running.finish(shortly) {
@@ -104,7 +104,7 @@ pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
 }
 
 /// Publishes how far back this primary's WAL goes, which a cluster node that is not connected may need to know.
-pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending, deadline: Deadline) {
+pub fn publish_oldest(cx: &Context, session: &Session, sending: &Sending, deadline: Deadline) {
     let before = cx.notes.load();
     let oldest = match standbys::oldest_wal(session, deadline) {
         Ok(Some(oldest)) if oldest <= sending.end => oldest.to_string(),
@@ -121,7 +121,7 @@ pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending,
 }
 
 /// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
-pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
+pub fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
     let published = reports::parse_lag(&before.published.lag);
     let Some(lags) = to_publish(&published, before.published.lag_published.elapsed(), lags) else { return };
     let text = reports::lag_text(&lags);
@@ -135,7 +135,7 @@ pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: 
 /// ("ahead of the upstream server's flush position"; newer minor versions wait instead). On an idle primary that
 /// may take hours. Not meant for an absent node: the sooner a segment is completed, the sooner a checkpoint removes
 /// it.
-pub(crate) fn leave_first_segment(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
+pub fn leave_first_segment(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
     let Ok(history) = timelines::lineage_of(cx.instance(), timeline) else { return };
     if let Err(error) = standbys::leave_segment_of(session, history.last().begin, deadline) {
         log::debug!("cannot switch from the first segment of timeline {timeline} yet: {error}");
@@ -146,7 +146,7 @@ pub(crate) fn leave_first_segment(cx: &Context, session: &Session, timeline: Tim
 /// a lost primary's timeline history in its archive, and name that timeline as its parent. Its WAL sender then
 /// looks for the rest of the previous timeline in a file that no node has (`WalSndSegmentOpen` in walsender.c). A
 /// standby that lacks some of that WAL gets it from the archive, with this timeline's first segment.
-pub(crate) fn archive_what_cannot_be_sent(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
+pub fn archive_what_cannot_be_sent(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
     if timelines::has_unreached_parent(cx.instance(), timeline)
         && archiver::setup(session, deadline).is_ok_and(|(mode, _)| mode != ArchiveMode::Off)
     {

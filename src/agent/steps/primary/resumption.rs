@@ -14,9 +14,8 @@ use crate::types::{Failure, Timeline};
 
 /// Returns whether the server takes writes. If not, it is still to be started as a standby and promoted.
 ///
-/// # Errors
-/// When the election refuses this node. The server then stays down, and keeps its data for the next attempt.
-pub(crate) fn resume(cx: &Context) -> Result<bool, Failure> {
+/// Fails when the election refuses this node. The server then stays down, and keeps its data for the next attempt.
+pub fn resume(cx: &Context) -> Result<bool, Failure> {
     if !unlogged::is_waiting(cx) || processes::is_running(cx.instance()) {
         return Ok(false);
     }

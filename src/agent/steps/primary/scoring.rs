@@ -20,7 +20,7 @@ use crate::policy::election::disqualification;
 use crate::policy::election::followers::{
     count_streaming, expected, is_stalled, is_starting, note_progress, publishes_oldest_wal, switches_segment,
 };
-use crate::policy::election::scores::{Connected, Plan, View, plan_with};
+use crate::policy::election::scores::{Connected, Plan, View, plan};
 use crate::policy::lag;
 use crate::policy::lifecycle::monitor::{FLUSH_HANGS, FlushSeen, unflushed_since};
 use crate::policy::lifecycle::progress::{ALL, CLOSE};
@@ -58,7 +58,7 @@ impl Judgement {
 
 /// Updates the scores, and returns how many standbys follow, if known. A failure is only a warning: a primary that
 /// serves clients has not failed.
-pub(crate) fn update(cx: &Context, session: &Session) -> Option<Condition> {
+pub fn update(cx: &Context, session: &Session) -> Option<Condition> {
     let updated = try_update(cx, session, cx.deadline().at_most(TIME));
     updated.map_err(|reason| log::warn!("the promotion scores were not updated: {reason}")).ok()
 }
@@ -106,7 +106,7 @@ fn unflushed(cx: &Context, sending: &Sending, before: Option<(FlushSeen, u64)>) 
 }
 
 /// The flushed position and how long it has been stuck, if that is too long.
-pub(crate) fn hanging_wal(cx: &Context) -> Option<(Lsn, Duration)> {
+pub fn hanging_wal(cx: &Context) -> Option<(Lsn, Duration)> {
     let ((_, end), since) = cx.notes.load().scoring.unflushed?;
     let lasts = Duration::from_millis(ms_since_boot().saturating_sub(since));
     (lasts >= FLUSH_HANGS).then_some((Lsn(end), lasts))
@@ -114,7 +114,7 @@ pub(crate) fn hanging_wal(cx: &Context) -> Option<(Lsn, Duration)> {
 
 /// Fails the monitor if WAL cannot be flushed and another node has all of this primary's WAL. Such a primary
 /// acknowledges no more commits, so the other node takes over; this one may have to be fenced.
-pub(crate) fn fail_when_unflushed(cx: &Context, session: &Session) -> Result<(), Failure> {
+pub fn fail_when_unflushed(cx: &Context, session: &Session) -> Result<(), Failure> {
     let Some((end, lasts)) = hanging_wal(cx) else { return Ok(()) };
     let s = lasts.as_secs();
     let what = format!("the disk of pg_wal hangs: commits wait, and no WAL after {end} has been flushed for {s} s");
@@ -187,7 +187,7 @@ fn judge_by(
     if !unlike.is_empty() {
         priorities = priorities.preferring(scores.keys().filter(|node| !unlike.contains(node)));
     }
-    let plan = plan_with(&view, &priorities);
+    let plan = plan(&view, &priorities);
     log::debug!("verdict on the promotion scores: {plan:?}, from {view:?}");
     Ok(Judgement { scores, connected, healthy, maxlag, away_for, disqualifications, plan })
 }
@@ -199,7 +199,7 @@ fn judge_by(
 /// When a node's attribute daemon restarts, Pacemaker erases all attributes of that node (seen with 2.1.5:
 /// `attrd_erase_attrs`, and `attrd_peer_remove` on the other nodes) and computes a transition at once. A changed
 /// score makes it abort that transition before the next action, and this primary has the best score again.
-pub(crate) fn defend_own_score(cx: &Context, own: &NodeName) -> bool {
+pub fn defend_own_score(cx: &Context, own: &NodeName) -> bool {
     let deadline = cx.deadline().at_most(RESTORATION);
     let restored = restore_lost_score(cx, own, deadline);
     restored.unwrap_or_else(|why| {

@@ -18,12 +18,12 @@ use crate::survey::node::{Node, ONE_LOOK};
 use crate::types::{Ballot, Failure, Score};
 
 /// Whether the running server is the one that the cluster has made its primary.
-pub(crate) fn is_primary(cx: &Context) -> bool {
+pub fn is_primary(cx: &Context) -> bool {
     !signal_file::has_standby_signal(cx.instance()) && cx.runs_promoted_server()
 }
 
 /// At the end of `reload-agent`.
-pub(crate) fn ask(cx: &Context) {
+pub fn ask(cx: &Context) {
     match raise_score(cx) {
         Ok(()) => log::info!("reloaded; Pacemaker will promote this primary again, which only renews its record"),
         Err(why) => log::warn!(
@@ -44,7 +44,7 @@ fn raise_score(cx: &Context) -> Result<(), Failure> {
 }
 
 /// In `promote`: no later election may count these votes. If this fails, each standby withdraws its own afterwards.
-pub(crate) fn discard_votes(cx: &Context) {
+pub fn discard_votes(cx: &Context) {
     let (cluster, deadline) = (cx.cluster(), cx.deadline().at_most(2 * ONE_LOOK));
     let discarded = ballots::read_all(cluster, deadline).and_then(|all| {
         let votes = all.into_iter().filter(|(_, ballot)| matches!(ballot, Ballot::Vote(..)));

@@ -2,7 +2,7 @@
 //!
 //! An election may be waiting for this monitor, so the first try is brief, and asks the cluster nothing.
 
-pub(crate) mod notes;
+pub mod notes;
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ const TURNED_DOWN: Duration = Duration::from_secs(20);
 const PROMOTION_MS: u64 = 30_000;
 
 /// A primary tries its standbys, and a standby its upstream. A new role makes that due at once.
-pub(crate) fn try_ports(cx: &Context, role: Role, session: Option<&Session>, every: Duration) {
+pub fn try_ports(cx: &Context, role: Role, session: Option<&Session>, every: Duration) {
     let (before, now) = (cx.notes.load().reachability, Timer::now());
     let is_primary = role == Role::Primary;
     let is_due = before.due.is_due() || before.is_primary != is_primary;
@@ -42,14 +42,14 @@ pub(crate) fn try_ports(cx: &Context, role: Role, session: Option<&Session>, eve
 }
 
 /// The standbys that this primary gives no promotion score.
-pub(crate) fn without_score(notes: &ReachabilityNotes) -> impl Iterator<Item = NodeName> {
+pub fn without_score(notes: &ReachabilityNotes) -> impl Iterator<Item = NodeName> {
     let applies = notes.is_primary && (notes.reaches_a_standby || !notes.turned_down_until.is_due());
     notes.unreached.iter().filter(move |_| applies).map(|it| it.node.clone())
 }
 
 /// Before a handover: the last monitor may be older than a firewall's new rule. Returns whether the successor is to lose
 /// its score.
-pub(crate) fn examine_successor(cx: &Context, session: &Session, successor: &NodeName) -> bool {
+pub fn examine_successor(cx: &Context, session: &Session, successor: &NodeName) -> bool {
     let before = cx.notes.load().reachability;
     let Some(first) = try_standbys(cx, session, &before) else { return false };
     if !first.failed_standbys.contains_key(successor) {

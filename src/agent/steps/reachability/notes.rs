@@ -11,7 +11,7 @@ use crate::types::NodeName;
 /// The last try of the other nodes' ports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ReachabilityNotes {
+pub struct ReachabilityNotes {
     /// When the next is due.
     #[serde(rename = "due_ms")]
     pub(super) due: Timer,
@@ -31,7 +31,7 @@ pub(crate) struct ReachabilityNotes {
 }
 
 impl ReachabilityNotes {
-    pub(crate) fn unreached(&self) -> &[Unreached] {
+    pub fn unreached(&self) -> &[Unreached] {
         &self.unreached
     }
 

@@ -23,7 +23,7 @@ use crate::types::{Failure, Record};
 
 /// What a start has to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Preparation {
+pub enum Preparation {
     /// Launch the server, with these overrides if any.
     Launch(Option<Override>),
     /// Nothing more: the instance is being rewound or cloned, and joins when that is done.
@@ -67,7 +67,7 @@ fn resume(cx: &Context, old: Plan) -> Result<Preparation, Failure> {
             log::warn!("{} cannot continue: there is no primary", activity_of(&old));
             return Ok(Preparation::UnderWay);
         }
-        Attempt::Refuse(why) => return Err(Failure::generic(why)),
+        Attempt::Refuse(reason) => return Err(reason.into()),
         Attempt::Resume => old,
         Attempt::Clone => old.clone_instead(),
     };
@@ -77,7 +77,7 @@ fn resume(cx: &Context, old: Plan) -> Result<Preparation, Failure> {
 }
 
 /// Prepares a stopped instance for its start: begins or resumes a rewind or clone if one is needed.
-pub(crate) fn prepare(cx: &Context) -> Result<Preparation, Failure> {
+pub fn prepare(cx: &Context) -> Result<Preparation, Failure> {
     let stage = supervisor::stage(cx.instance())?;
     let is_empty = || data_directory::is_empty(cx.instance());
     let verdict = at_start(stage.as_ref(), is_empty, |plan| change_of(cx.instance(), plan));
@@ -120,7 +120,7 @@ fn prepare_without_marker(cx: &Context) -> Result<Preparation, Failure> {
 }
 
 /// Fails for a half rewound or half cloned directory, which must never be started.
-pub(crate) fn refuse_half_made(cx: &Context) -> Result<(), Failure> {
+pub fn refuse_half_made(cx: &Context) -> Result<(), Failure> {
     match supervisor::stage(cx.instance())? {
         Stage::None | Stage::Done(_) => Ok(()),
         Stage::Waiting(_) => {

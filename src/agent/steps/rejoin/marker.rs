@@ -20,7 +20,7 @@ pub(super) fn remove(cx: &Context) -> Result<(), Failure> {
 }
 
 /// Removes the marker of a completed rejoin, once the server has answered.
-pub(crate) fn forget_rejoin(cx: &Context) {
+pub fn forget_rejoin(cx: &Context) {
     let Ok(Stage::Done(plan)) = supervisor::stage(cx.instance()) else { return };
     // If the new copy is too far behind before it has ever streamed, another one would fare no better.
     if plan.work.is_to_catch_up() {

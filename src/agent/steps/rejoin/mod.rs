@@ -1,10 +1,10 @@
 //! Rejoining an instance that cannot follow the primary.
 
-pub(crate) mod entry;
-pub(crate) mod marker;
-pub(crate) mod monitor;
-pub(crate) mod notes;
-pub(crate) mod plan;
-pub(crate) mod repair;
-pub(crate) mod requested;
-pub(crate) mod worker;
+pub mod entry;
+pub mod marker;
+pub mod monitor;
+pub mod notes;
+pub mod plan;
+pub mod repair;
+pub mod requested;
+pub mod worker;

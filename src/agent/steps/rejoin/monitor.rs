@@ -21,7 +21,6 @@ use crate::instance::rejoin::{progress, supervisor};
 use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
-use crate::policy::reason_kind::Reason;
 use crate::policy::rejoin::attempt::Attempt;
 use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_hand};
 use crate::policy::rejoin::plan::Plan;
@@ -29,6 +28,7 @@ use crate::policy::rejoin::shown::{activity_of, condition_with, kind_of_work};
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
 use crate::policy::upgrade::plan::Method;
 use crate::survey::directory::change_of;
+use crate::types::Reason;
 use crate::types::{ExitCode, Failure, State};
 
 /// Begins another attempt when one is due.
@@ -43,7 +43,7 @@ fn monitor_interrupted(cx: &Context, old: &Plan) -> Result<ExitCode, Failure> {
             let why = "the instance is half rewound or cloned, and no other node is promoted to continue from";
             return Ok(report::publish(cx, &Condition::degraded_standby(Activity::WaitingToGoOn, why)));
         }
-        Attempt::Refuse(why) => Err(Failure::generic(why)),
+        Attempt::Refuse(reason) => Err(reason.into()),
         Attempt::Resume => plan::resumed(cx, old.clone(), primary.as_ref()),
         Attempt::Clone => plan::resumed(cx, old.clone().clone_instead(), primary.as_ref()),
         Attempt::Replan => {
@@ -75,7 +75,7 @@ fn note_refusal(cx: &Context, plan: &Plan, why: &str) -> Result<ExitCode, Failur
 
 /// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
 /// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
-pub(crate) fn advance(cx: &Context) -> Option<Result<ExitCode, Failure>> {
+pub fn advance(cx: &Context) -> Option<Result<ExitCode, Failure>> {
     let (probe, runs) = (cx.request.meta.probe, || processes::is_running(cx.instance()));
     let stage = match supervisor::stage(cx.instance()) {
         Ok(stage) => stage,

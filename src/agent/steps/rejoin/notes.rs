@@ -10,7 +10,7 @@ use crate::types::Timeline;
 /// What was tried for a standby that is too far behind, and how this node was promoted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct RejoinNotes {
+pub struct RejoinNotes {
     /// It was cloned because it was too far behind, and was neither seen streaming nor started by an action since.
     pub(super) cloned_behind: bool,
     /// How far this standby was when its archive last supplied WAL that the primary no longer has.
@@ -20,15 +20,15 @@ pub(crate) struct RejoinNotes {
 }
 
 impl RejoinNotes {
-    pub(crate) fn note_promotion(&mut self, timeline: Timeline, is_covered: bool) {
+    pub fn note_promotion(&mut self, timeline: Timeline, is_covered: bool) {
         self.covered_timeline = is_covered.then_some(timeline.0);
     }
 
-    pub(crate) fn is_covered(&self, timeline: Timeline) -> bool {
+    pub fn is_covered(&self, timeline: Timeline) -> bool {
         self.covered_timeline == Some(timeline.0)
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         // A WAL receiver that is about to be refused its WAL also streams for a moment.
         if matches!(event, Event::Start | Event::Streaming { has_lasted: true }) {
             self.cloned_behind = false;
@@ -39,7 +39,7 @@ impl RejoinNotes {
 /// A standby that catches up from its archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ArchiveNote {
+pub struct ArchiveNote {
     /// How far it had replayed.
     pub(super) replayed: u64,
     /// When that was seen first.

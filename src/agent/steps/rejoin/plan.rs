@@ -3,7 +3,6 @@
 use super::marker;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::steps::report::reason_kind;
 use crate::cluster::members;
 use crate::instance::wal::reach;
 use crate::policy::follow::address;
@@ -29,7 +28,7 @@ pub(super) fn repair(cx: &Context, trouble: &Trouble, primary: &Record, old: Opt
     let verdict = remedy(&trouble, rejoin);
     log::debug!("verdict on the remedy: {verdict:?}, from {trouble:?} and {rejoin:?}");
     let work = match verdict {
-        Remedy::Refuse(why) => return Err(refusal(cx, &trouble, primary, &why)),
+        Remedy::Refuse(why) => return Err(refusal(&trouble, primary, &why)),
         Remedy::Rewind => Work::rewind(to_follow(cx, primary)?),
         Remedy::Clone => Work::clone_for(&trouble, to_follow(cx, primary)?),
     };
@@ -55,21 +54,18 @@ fn with_findings_of(cx: &Context, failed_attempt: Option<&Plan>, trouble: &Troub
     after_attempt(trouble, Some(format!("{hopeless} (once that is fixed, retry with 'pgbaton abandon {data}')")))
 }
 
-fn refusal(cx: &Context, trouble: &Trouble, primary: &Record, why: &str) -> Failure {
+fn refusal(trouble: &Trouble, primary: &Record, why: &str) -> Failure {
     // No further start would fill an empty directory, and with this code Pacemaker tries none on this node.
     let code = if *trouble == Trouble::Empty { ExitCode::NotInstalled } else { ExitCode::Generic };
     let failure = Failure::new(code, format!("this instance cannot follow {}: {why}", primary.primary));
-    reason_kind::note(cx, kind_of(trouble), failure)
+    failure.with_kind(kind_of(trouble))
 }
 
 /// Decides how an interrupted rejoin goes on. The cluster and the parameters as they are now count, and not the plan.
 pub(super) fn judge_attempt(cx: &Context, plan: &Plan, primary: Option<&Record>) -> Result<Attempt, Failure> {
-    let facts = cx.comparison().facts_for_attempt(plan, primary)?;
+    let facts = cx.comparison().attempt_facts(plan, primary)?;
     let verdict = attempt::next(&facts);
     log::debug!("verdict on the next attempt: {verdict:?}, from {facts:?}");
-    if let Attempt::Refuse(why) = &verdict {
-        reason_kind::note(cx, attempt::kind_of_refusal(&facts), Failure::generic(why));
-    }
     Ok(verdict)
 }
 
@@ -100,7 +96,7 @@ pub(super) enum Completed {
 pub(super) fn reopen_if_futile(cx: &Context, done: &Plan) -> Result<Completed, Failure> {
     let Some(source) = done.work.primary() else { return Ok(Completed::Stands) };
     // In doubt the server is launched: it only waits for WAL, and each monitor of its recovery asks again.
-    let Some(replayable) = cx.comparison().futility(done).or_warn(None) else { return Ok(Completed::Stands) };
+    let Some(replayable) = cx.comparison().is_futile(done).or_warn(None) else { return Ok(Completed::Stands) };
     // Another rewind does not undo what a server has replayed, so the next source must have that WAL too.
     let replayed = if reach::has_begun_to_recover(cx.instance()) { Some(replayable) } else { None };
     let reopened = done.clone().reopened(replayed);

@@ -20,7 +20,7 @@ use crate::sys::Deadline;
 use crate::types::{Failure, Lsn, Record};
 
 /// Stops the server and begins a rewind or clone, or reports why that is refused.
-pub(crate) fn repair_or_refuse(
+pub fn repair_or_refuse(
     cx: &Context,
     trouble: &Trouble,
     primary: &Record,
@@ -69,12 +69,7 @@ fn cloned_in_vain(trouble: &Trouble, primary: &Record) -> String {
 
 /// The condition of a standby that is too far behind the primary, if its archive may supply the WAL. Notes its
 /// progress.
-pub(crate) fn track_catch_up(
-    cx: &Context,
-    trouble: &Trouble,
-    session: &Session,
-    deadline: Deadline,
-) -> Option<Condition> {
+pub fn track_catch_up(cx: &Context, trouble: &Trouble, session: &Session, deadline: Deadline) -> Option<Condition> {
     if !matches!(trouble, Trouble::TooFarBehind { .. }) {
         return None;
     }
@@ -85,7 +80,7 @@ pub(crate) fn track_catch_up(
 }
 
 /// Like [`track_catch_up`], for a standby that accepts no connections yet.
-pub(crate) fn track_recovery(cx: &Context, trouble: &Trouble, replayed: Lsn, deadline: Deadline) -> Option<Condition> {
+pub fn track_recovery(cx: &Context, trouble: &Trouble, replayed: Lsn, deadline: Deadline) -> Option<Condition> {
     let has_command = settings::read_one(cx.instance(), "restore_command", deadline).is_some();
     track_progress(cx, trouble, Look { has_command, is_paused: false, replayed })
 }

@@ -24,20 +24,20 @@ use crate::policy::rejoin::requested::{Facts, permit};
 use crate::policy::rejoin::shown::condition_of;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
-use crate::types::{Failure, NodeName, NodeOrder, NodeTask, Record, Recorded, Rejoin, Reply, Role, State, SyncMode};
+use crate::types::{Failure, NodeName, Order, Record, Recorded, Rejoin, Reply, Role, State, SyncMode, Task};
 
 /// How long the reply waits for the worker's checks of source and space. Pacemaker handles no failure meanwhile.
 const CHECKS: Duration = Duration::from_secs(5);
 
 /// The order to clone that waits for this node's failing start, if there is one.
-pub(crate) fn left_for_start(cx: &Context) -> Option<NodeOrder> {
+pub fn left_for_start(cx: &Context) -> Option<Order> {
     let cluster = cx.cluster();
-    let order = retry::node_order(cluster, cluster.given_name()?, cx.deadline().at_most(ONE_LOOK)).ok()?;
-    order.filter(|order| matches!(order.task, NodeTask::Clone(_) | NodeTask::Discard))
+    let order = retry::order(cluster, cluster.given_name()?, cx.deadline().at_most(ONE_LOOK)).ok()?;
+    order.filter(|order| matches!(order.task, Task::Clone(_) | Task::Discard))
 }
 
 /// Stops the server and starts the worker, which copies `source` or else the primary.
-pub(crate) fn begin(cx: &Context, source: Option<&NodeName>, wish: Disposal) -> Reply {
+pub fn begin(cx: &Context, source: Option<&NodeName>, wish: Disposal) -> Reply {
     let planned = plan(cx, source).and_then(|plan| {
         if wish == Disposal::Discard && is_aside(&plan.work) {
             return Err(Failure::generic(
@@ -138,8 +138,8 @@ fn take_over(cx: &Context, old: Plan, primary: &Record, standby: Option<String>)
     let facts = cx.comparison().facts_if(&old, Some(primary), Rejoin::Clone);
     let verdict = attempt::next(&facts);
     log::debug!("verdict on taking over the interrupted rejoin: {verdict:?}, from {facts:?}");
-    if let Attempt::Refuse(why) = verdict {
-        return Err(Failure::generic(why));
+    if let Attempt::Refuse(reason) = verdict {
+        return Err(reason.into());
     }
     // A clone is what was asked for, even if the rewind could be finished.
     let clone = plan::resumed(cx, old.clone_instead(), Some(primary))?;
@@ -158,8 +158,8 @@ fn set_to_work(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure>
     await_checks(cx)?;
     let condition = condition_of(plan);
     // Or the progress of an earlier clone would pass for this one's.
-    report::publish_reason(cx, &condition.words, &condition);
-    report::show_at_once(cx, &condition.state());
+    report::publish_reason(cx, &condition.state.to_string(), &condition);
+    report::show_at_once(cx, &condition.state);
     Ok(())
 }
 

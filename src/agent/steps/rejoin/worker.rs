@@ -130,7 +130,7 @@ fn is_lost(cx: &Context, source: &Primary) -> bool {
 
 /// Terminates a worker that has changed nothing yet: the instance is intact, and may be the last copy of the data.
 /// Returns the plan once the worker is gone.
-pub(crate) fn end_untouched_work(cx: &Context) -> Option<Plan> {
+pub fn end_untouched_work(cx: &Context) -> Option<Plan> {
     // The marker is read anew: the worker may have got further while the cluster was asked.
     let Ok(Stage::UnderWay(plan)) = supervisor::stage(cx.instance()) else { return None };
     if !plan.work.is_untouched() {

@@ -12,7 +12,7 @@ use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 
 /// Judges this standby, and notes its progress for the next monitor.
-pub(crate) fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
+pub fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
     let (before, deadline) = (cx.notes.load().replay.progress, cx.deadline().at_most(CALL));
     let now = ms_since_boot();
     let (hold, progress) = standby_health::replay(cx.instance(), session, following, before, deadline);

@@ -13,8 +13,8 @@
 //! - by Pacemaker, after a failed monitor: see `server::liveness`, and `monitor` for a recovery that is stuck.
 
 mod facts;
-pub(crate) mod health;
-pub(crate) mod notes;
+pub mod health;
+pub mod notes;
 mod restart;
 
 use self::facts::{Found, INQUIRY};
@@ -34,7 +34,7 @@ use crate::types::{Failure, NodeName, Timeline};
 
 /// For a standby that accepts connections, and has stalled or `is_cut_off` from its primary. Like the functions below,
 /// it returns the standby's new condition, or `None` if the standby is left as it is.
-pub(crate) fn for_open_server(
+pub fn for_open_server(
     cx: &Context,
     session: &Session,
     following: &Following,
@@ -53,14 +53,14 @@ pub(crate) fn for_open_server(
 }
 
 /// For a standby that is in recovery and accepts no connections yet.
-pub(crate) fn for_closed_server(cx: &Context) -> Result<Option<Condition>, Failure> {
+pub fn for_closed_server(cx: &Context) -> Result<Option<Condition>, Failure> {
     apply(cx, facts::of_closed_server(cx), None, None)
 }
 
 /// For such a standby after a rewind or clone. It may wait for WAL that the primary has removed, or never had.
-pub(crate) fn for_rejoined_server(cx: &Context, done: &Plan) -> Result<Option<Condition>, Failure> {
+pub fn for_rejoined_server(cx: &Context, done: &Plan) -> Result<Option<Condition>, Failure> {
     let is_cut_off = candidacy::note_stream(cx, false);
-    if is_cut_off && cx.comparison().futility(done).or_warn(None).is_some() {
+    if is_cut_off && cx.comparison().is_futile(done).or_warn(None).is_some() {
         stopping::stop_for_restart(cx)?;
         return Ok(Some(condition_of(done)));
     }
@@ -75,7 +75,7 @@ pub(crate) fn for_rejoined_server(cx: &Context, done: &Plan) -> Result<Option<Co
 }
 
 /// For every standby in the post-promote notification, before the virtual address starts. `timeline` is the new one.
-pub(crate) fn after_failover(cx: &Context, timeline: Timeline) {
+pub fn after_failover(cx: &Context, timeline: Timeline) {
     let [primary] = &cx.request.notification.promote[..] else { return };
     // A primary that is demoted and stays has sent whole records.
     if cx.request.notification.is_switchover() {

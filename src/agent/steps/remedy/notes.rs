@@ -8,7 +8,7 @@ use crate::types::Lsn;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ReplayNotes {
+pub struct ReplayNotes {
     /// Where replay stands, while it is behind.
     #[serde(rename = "replay_progress")]
     pub(super) progress: Option<Progress>,
@@ -17,7 +17,7 @@ pub(crate) struct ReplayNotes {
 }
 
 impl ReplayNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Start {
             self.progress = None;
         }

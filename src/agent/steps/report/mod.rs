@@ -13,8 +13,8 @@
 //! DC that started it: a new DC waits in vain for the monitor's timeout plus 60 s (seen, 2.1.5; `did_lrm_rsc_op_fail`
 //! in `process_lrm_event`). If the old DC's node was lost, a promotion waits too. So the examples have no such monitor.
 
-pub(crate) mod notes;
-pub(crate) mod reason_kind;
+pub mod notes;
+pub mod reason_kind;
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(60);
 const BETWEEN_REMOVALS: Duration = Duration::from_secs(60);
 
 /// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
-pub(crate) fn note_login_refused(cx: &Context, role: Role, refusal: Option<&str>) -> Option<Condition> {
+pub fn note_login_refused(cx: &Context, role: Role, refusal: Option<&str>) -> Option<Condition> {
     let refused = refusal.map(str::to_owned);
     let mut is_new = false;
     cx.notes.change(|notes| {
@@ -60,7 +60,7 @@ pub(crate) fn note_login_refused(cx: &Context, role: Role, refusal: Option<&str>
 /// Notes a deep monitor, and returns whether this is its first run in the current role. That run must return a
 /// plain code, or Pacemaker shows it as pending. It must also be quick: it comes just as the address moves,
 /// alongside the plain monitor, which does all the upkeep.
-pub(crate) fn note_deep_monitor(cx: &Context) -> bool {
+pub fn note_deep_monitor(cx: &Context) -> bool {
     if !cx.request.meta.deep {
         return false;
     }
@@ -74,19 +74,21 @@ pub(crate) fn note_deep_monitor(cx: &Context) -> bool {
 }
 
 /// Publishes what the instance is doing, and returns the monitor's exit code.
-pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
+pub fn publish(cx: &Context, condition: &Condition) -> ExitCode {
     if note_deep_monitor(cx) {
         return healthy(condition.role);
     }
     let before = cx.notes.load();
     let mut notes = before.clone();
-    show(cx, &condition.state(), &mut notes);
+    show(cx, &condition.state, &mut notes);
     let reported = report_if_degraded(cx, condition, &mut notes);
     // The state was published, or checked as it is once a minute, or its reason has changed or may have.
     let is_due = notes.report != before.report || condition.lasting_reason() != condition.degraded;
     if let (true, Some(shown)) = (is_due, &notes.report.state_shown) {
         // The percentage that is shown lags behind while it changes with every monitor.
-        if *shown == condition.words || (condition.state().is_cloning() && InstanceState::parse(shown).is_cloning()) {
+        if *shown == condition.state.to_string()
+            || (condition.state.is_cloning() && InstanceState::parse(shown).is_cloning())
+        {
             publish_reason(cx, shown, condition);
         }
     }
@@ -95,9 +97,9 @@ pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
 }
 
 /// For `status` on any node, as long as this one shows these `words`.
-pub(crate) fn publish_reason(cx: &Context, words: &str, condition: &Condition) {
+pub fn publish_reason(cx: &Context, words: &str, condition: &Condition) {
     let Some(reason) = &condition.degraded else { return };
-    let state = condition.state();
+    let state = &condition.state;
     if !(state.needs_reason() || state.is_cloning()) || !cx.request.in_cluster() {
         return;
     }
@@ -106,7 +108,7 @@ pub(crate) fn publish_reason(cx: &Context, words: &str, condition: &Condition) {
 }
 
 /// Publishes a state that the agent has brought about itself, and so needs no second look.
-pub(crate) fn show_at_once(cx: &Context, state: &InstanceState) {
+pub fn show_at_once(cx: &Context, state: &InstanceState) {
     cx.notes.change(|notes| {
         notes.report.state_seen = Some(state.to_string());
         show(cx, state, notes);
@@ -218,7 +220,7 @@ fn unlist_degraded(cx: &Context, notes: &mut Notes) {
 /// Clears the state of a stopped instance; this never fails the stop. If the same transition restarts the instance,
 /// the attribute stays until a monitor updates it: a change now makes Pacemaker replan while the instance is down,
 /// and 2.1.5 then fills its place with a standby that it stops on another node (seen).
-pub(crate) fn clear(cx: &Context, restarts: bool) {
+pub fn clear(cx: &Context, restarts: bool) {
     let before = cx.notes.load();
     if !cx.request.in_cluster() {
         return;
@@ -240,7 +242,7 @@ pub(crate) fn clear(cx: &Context, restarts: bool) {
 }
 
 /// The exit code of a monitor with nothing to report.
-pub(crate) fn healthy(role: Role) -> ExitCode {
+pub fn healthy(role: Role) -> ExitCode {
     match role {
         Role::Primary => ExitCode::RunningPromoted,
         Role::Standby => ExitCode::Success,
@@ -249,7 +251,7 @@ pub(crate) fn healthy(role: Role) -> ExitCode {
 
 /// Publishes the list of kept directories if one has come or gone, by whoever's hand. That starts a transition, so it is
 /// for a primary or a standby that streams, and not for a node in an election.
-pub(crate) fn list_kept(cx: &Context) {
+pub fn list_kept(cx: &Context) {
     let found = inventory::fingerprint(cx.instance());
     let notes = cx.notes.load();
     if found == notes.report.kept_listed && !notes.report.kept_in_doubt {
@@ -264,6 +266,6 @@ pub(crate) fn list_kept(cx: &Context) {
 fn publish_kept(cx: &Context) -> Result<(), Failure> {
     let Node { instance, cluster, deadline, .. } = &cx.node;
     let items = inventory::list(instance, deadline.at_most(ONE_LOOK))?;
-    let list: Vec<_> = items.iter().map(inventory::Item::entry).collect();
-    reports::publish_kept_entries(cluster, &cx.node.name()?, &list, deadline.at_most(ONE_LOOK)).map_err(Failure::of)
+    let list: Vec<_> = items.into_iter().map(|item| item.summary).collect();
+    reports::publish_kept(cluster, &cx.node.name()?, &list, deadline.at_most(ONE_LOOK)).map_err(Failure::of)
 }

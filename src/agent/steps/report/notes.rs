@@ -7,7 +7,7 @@ use crate::agent::notes::{Event, Timer};
 /// What Pacemaker was told about this instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ReportNotes {
+pub struct ReportNotes {
     /// The state that the last monitor saw.
     pub(super) state_seen: Option<String>,
     /// The state that the node attribute shows.
@@ -43,11 +43,11 @@ pub(crate) struct ReportNotes {
 
 impl ReportNotes {
     /// Another attribute of this node's was found. They vanish together, so the state need not be asked for.
-    pub(crate) fn note_attributes_found(&mut self) {
+    pub fn note_attributes_found(&mut self) {
         self.state_checked = Timer::now();
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Probe {
             self.kept_in_doubt = true;
         }

@@ -26,7 +26,7 @@ const BETWEEN_QUERIES: Duration = Duration::from_secs(1);
 
 /// What a monitor has made of a deferred start.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub enum Progress {
     NotDeferred,
     AddressIsHere,
     AwaitsElection,
@@ -34,7 +34,7 @@ pub(crate) enum Progress {
 }
 
 /// For the notification before a demotion: the addresses that are to leave this node.
-pub(crate) fn planned_departure(cx: &Context) -> Option<Departure> {
+pub fn planned_departure(cx: &Context) -> Option<Departure> {
     let planned = &cx.request.notification;
     let own = cx.node.name().ok().filter(|own| planned.demote.contains(own))?;
     let successor = match planned.promote.first() {
@@ -54,7 +54,7 @@ pub(crate) fn planned_departure(cx: &Context) -> Option<Departure> {
 }
 
 /// For a demotion that has stopped the server: starts it as a standby, or leaves that to a later action.
-pub(crate) fn start_or_defer(
+pub fn start_or_defer(
     cx: &Context,
     ending: Ending,
     launching: Launching,
@@ -82,12 +82,12 @@ pub(crate) fn start_or_defer(
     if is_pending(cx) { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) }
 }
 
-pub(crate) fn is_pending(cx: &Context) -> bool {
+pub fn is_pending(cx: &Context) -> bool {
     cx.notes.load().transition.deferred_start.is_some()
 }
 
 /// Starts the server if the election needs it. If that fails, its files give its vote, and a monitor finds it down.
-pub(crate) fn before_election(cx: &Context) {
+pub fn before_election(cx: &Context) {
     let (notes, planned) = (cx.notes.load(), &cx.request.notification);
     let Some(deferred) = notes.transition.deferred_start else { return };
     let (Ok(own), [candidate]) = (cx.node.name(), &planned.promote[..]) else { return };
@@ -116,7 +116,7 @@ pub(crate) fn before_election(cx: &Context) {
 
 /// Holds the first monitor back until a slow address has left: the second would start the server a whole interval later,
 /// and commits may need it. The address cannot start elsewhere before that anyway.
-pub(crate) fn after_promotion(cx: &Context) {
+pub fn after_promotion(cx: &Context) {
     let Some(deferred) = cx.notes.load().transition.deferred_start else { return };
     if let Some(since) = deferred.awaits_election_since {
         if let Err(failure) = start_unless_waiting(cx, &deferred, since) {
@@ -139,7 +139,7 @@ pub(crate) fn after_promotion(cx: &Context) {
 }
 
 /// For the start of a primary that Pacemaker has demoted and stopped, as it does with one that has failed.
-pub(crate) fn before_start(cx: &Context) {
+pub fn before_start(cx: &Context) {
     let Some(departure) = cx.notes.load().transition.departure else { return };
     if !cx.is_candidate() {
         wait_before_needed_start(cx, &departure);
@@ -147,7 +147,7 @@ pub(crate) fn before_start(cx: &Context) {
 }
 
 /// For a recurring monitor. Pacemaker runs the first one right after the promotion, beside the start of the addresses.
-pub(crate) fn advance(cx: &Context) -> Result<Progress, Failure> {
+pub fn advance(cx: &Context) -> Result<Progress, Failure> {
     let Some(deferred) = cx.notes.load().transition.deferred_start else { return Ok(Progress::NotDeferred) };
     if processes::is_running(cx.instance()) {
         cx.notes.change(|notes| notes.transition.deferred_start = None);

@@ -9,7 +9,7 @@ use crate::sys::ms_since_boot;
 use crate::types::{Failure, Role};
 
 /// Fails a standby whose WAL receiver or startup process is suspended: it looks healthy but makes no progress.
-pub(crate) fn fail_when_suspended(cx: &Context) -> Result<(), Failure> {
+pub fn fail_when_suspended(cx: &Context) -> Result<(), Failure> {
     let found = progress::suspended_follower(cx.instance());
     let now = ms_since_boot();
     let before = cx.notes.load();
@@ -24,7 +24,7 @@ pub(crate) fn fail_when_suspended(cx: &Context) -> Result<(), Failure> {
 }
 
 /// Fails a server that has admitted nobody for long, because it cannot fork. A restart frees its memory and processes.
-pub(crate) fn fail_when_unable_to_fork(cx: &Context, role: Role, refused: Option<&str>) -> Result<(), Failure> {
+pub fn fail_when_unable_to_fork(cx: &Context, role: Role, refused: Option<&str>) -> Result<(), Failure> {
     let fails_now = refused.is_some() && login::cannot_fork(cx.instance());
     let since = fails_now.then(|| cx.notes.load().server.cannot_fork_since.unwrap_or_else(Timer::now));
     cx.notes.change(|notes| notes.server.cannot_fork_since = since);
@@ -39,7 +39,7 @@ pub(crate) fn fail_when_unable_to_fork(cx: &Context, role: Role, refused: Option
 }
 
 /// Warns if the data directory was renamed: the server keeps running, but would not survive a restart.
-pub(crate) fn warn_of_renamed(cx: &Context) {
+pub fn warn_of_renamed(cx: &Context) {
     let data = cx.instance().data_directory();
     if !data.exists() {
         let data = data.display();

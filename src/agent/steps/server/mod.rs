@@ -1,15 +1,15 @@
 //! Starting and stopping the local server.
 
-pub(crate) mod deferred_start;
-pub(crate) mod liveness;
-pub(crate) mod notes;
-pub(crate) mod overrides;
-pub(crate) mod primary_history;
-pub(crate) mod recovery;
-pub(crate) mod relaunch;
-pub(crate) mod rollback;
-pub(crate) mod startup;
-pub(crate) mod stopping;
-pub(crate) mod takeover;
-pub(crate) mod torn_record;
-pub(crate) mod unlogged;
+pub mod deferred_start;
+pub mod liveness;
+pub mod notes;
+pub mod overrides;
+pub mod primary_history;
+pub mod recovery;
+pub mod relaunch;
+pub mod rollback;
+pub mod startup;
+pub mod stopping;
+pub mod takeover;
+pub mod torn_record;
+pub mod unlogged;

@@ -12,12 +12,12 @@ use crate::ocf::Operation;
 use crate::policy::lifecycle::deferred_start::Departure;
 
 /// A postmaster's process id, and its start time according to the kernel.
-pub(crate) type Postmaster = (i32, u64);
+pub type Postmaster = (i32, u64);
 
 /// A recovery or restart that outlasts an action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ServerNotes {
+pub struct ServerNotes {
     /// How this standby had to be restarted during a promotion that has not succeeded yet.
     pub(super) relaunch: Option<RelaunchNote>,
     /// What the monitor has seen of an ongoing recovery.
@@ -30,7 +30,7 @@ pub(crate) struct ServerNotes {
 }
 
 impl ServerNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Promoted | Event::Streaming { .. } | Event::FinalStop) {
             self.relaunch = None;
         }
@@ -40,7 +40,7 @@ impl ServerNotes {
 /// How a server was restarted during a promotion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct RelaunchNote {
+pub struct RelaunchNote {
     /// Its archive had hung.
     pub(super) without_archive: bool,
     /// Its WAL receiver had hung.
@@ -52,7 +52,7 @@ pub(crate) struct RelaunchNote {
 /// A recovery that outlasted an action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct RecoveryNote {
+pub struct RecoveryNote {
     /// The server that recovers.
     pub(super) postmaster: Postmaster,
     /// When it was last seen making progress.
@@ -63,7 +63,7 @@ pub(crate) struct RecoveryNote {
 /// What Pacemaker has announced for this instance; from `notify` for `demote` and `stop`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct TransitionNotes {
+pub struct TransitionNotes {
     /// Whether the transition that demotes this instance also stops it, according to the pre-demote notification.
     pub(super) stop_planned: Option<bool>,
     /// Whether the transition that stops this instance starts it again, according to the pre-stop notification.
@@ -76,37 +76,37 @@ pub(crate) struct TransitionNotes {
 
 impl TransitionNotes {
     /// Whether the transition that demotes this instance also stops it; `None` without a pre-demote notification.
-    pub(crate) fn stop_planned(&self) -> Option<bool> {
+    pub fn stop_planned(&self) -> Option<bool> {
         self.stop_planned
     }
 
-    pub(crate) fn is_stop_planned(&self) -> bool {
+    pub fn is_stop_planned(&self) -> bool {
         self.stop_planned == Some(true)
     }
 
-    pub(crate) fn note_stop_planned(&mut self, is_planned: bool) {
+    pub fn note_stop_planned(&mut self, is_planned: bool) {
         self.stop_planned = Some(is_planned);
     }
 
     /// Whether the transition that stops this instance starts it again.
-    pub(crate) fn is_start_planned(&self) -> bool {
+    pub fn is_start_planned(&self) -> bool {
         self.start_planned == Some(true)
     }
 
-    pub(crate) fn note_start_planned(&mut self, is_planned: bool) {
+    pub fn note_start_planned(&mut self, is_planned: bool) {
         self.start_planned = Some(is_planned);
     }
 
-    pub(crate) fn note_departure(&mut self, departure: Option<Departure>) {
+    pub fn note_departure(&mut self, departure: Option<Departure>) {
         self.departure = departure;
     }
 
     /// For an action that takes charge of a demoted server that is still down.
-    pub(crate) fn cancel_deferred_start(&mut self) {
+    pub fn cancel_deferred_start(&mut self) {
         self.deferred_start = None;
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Completed(Operation::Demote) {
             self.stop_planned = None;
         }
@@ -119,7 +119,7 @@ impl TransitionNotes {
 /// A demoted server that has yet to be started as a standby.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct DeferredStart {
+pub struct DeferredStart {
     /// The virtual addresses that have to leave first.
     pub(super) departure: Departure,
     /// When a monitor first found them still here.

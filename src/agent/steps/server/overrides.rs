@@ -19,11 +19,11 @@ use crate::policy::settings::Settings;
 use crate::sys::Deadline;
 use crate::types::{Failure, Timeline};
 
-pub(crate) const QUESTIONS: Duration = Duration::from_secs(5);
+pub const QUESTIONS: Duration = Duration::from_secs(5);
 
 /// The overrides for a stopped instance while there is no primary. One that `is_elected` is about to be promoted;
 /// any other may first disqualify itself for having been absent.
-pub(crate) fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> Option<Override> {
+pub fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> Option<Override> {
     let deadline = cx.deadline().at_most(QUESTIONS);
     let control = control::read(cx.instance(), deadline).map_err(|e| log::warn!("{e}")).ok()?;
     let own = timelines::youngest_timeline(cx.instance(), &control);
@@ -85,7 +85,7 @@ fn record_absence(cx: &Context, own: Timeline, durable: &Durable) -> Result<(), 
 
 /// The overrides for a second attempt after the server exited during startup; `None` if there is to be no second
 /// attempt.
-pub(crate) fn overrides_after_exit(cx: &Context, first: Option<Override>, words: &str) -> Option<Option<Override>> {
+pub fn overrides_after_exit(cx: &Context, first: Option<Override>, words: &str) -> Option<Option<Override>> {
     let deadline = cx.deadline().at_most(QUESTIONS);
     let own = cx.timelines().own_timeline(deadline).known()?;
     let second = second_try(first, words, own, || archive_use(cx, deadline) != ArchiveUse::None)?;
@@ -103,12 +103,12 @@ fn archive_use(cx: &Context, deadline: Deadline) -> ArchiveUse {
 }
 
 /// What the archive is doing for a startup process that has been idle this long.
-pub(crate) fn archive_state(cx: &Context, idle: Duration) -> Archive {
+pub fn archive_state(cx: &Context, idle: Duration) -> Archive {
     archive_to_act_on(idle, || progress::fetches_for(cx.instance()), || commands(cx))
 }
 
 /// Whether the server can be restarted without its archive.
-pub(crate) fn may_leave_archive(cx: &Context) -> bool {
+pub fn may_leave_archive(cx: &Context) -> bool {
     may_give_up_archive(&commands(cx))
 }
 
@@ -121,6 +121,6 @@ fn read_settings(cx: &Context, names: &[&str], deadline: Deadline) -> Settings {
 }
 
 /// Whether the running server was started without its archive.
-pub(crate) fn runs_without_archive(cx: &Context) -> bool {
+pub fn runs_without_archive(cx: &Context) -> bool {
     matches!(processes::overrides(cx.instance()), Some(Override::WithoutArchive(_)))
 }

@@ -9,14 +9,14 @@ use crate::types::{Failure, History, NodeName, Record, SystemId, Timeline};
 
 /// What the server has answered.
 #[derive(Debug)]
-pub(crate) struct PrimaryHistory {
-    pub(crate) record: Record,
+pub struct PrimaryHistory {
+    pub record: Record,
     /// The history file of each timeline after this instance's own.
-    pub(crate) files: Vec<(Timeline, String)>,
+    pub files: Vec<(Timeline, String)>,
 }
 
 /// Fails unless the server of `primary` is on that `timeline` of this `system`. This instance is on `own`.
-pub(crate) fn fetch(
+pub fn fetch(
     cx: &Context,
     (primary, timeline): (&NodeName, Timeline),
     (system, own): (SystemId, Timeline),

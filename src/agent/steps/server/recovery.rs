@@ -12,10 +12,10 @@ use crate::survey::node::ONE_LOOK;
 use crate::survey::server::recovery_makes_progress;
 
 /// How long replay must be blocked by queries, and how often that is checked. Short lock waits happen all the time.
-pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
+pub const HELD_UP: Duration = Duration::from_millis(500);
 
 /// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
-pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
+pub fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
     let noted = cx.notes.load().server.recovery;
     let now = progress::postmaster_identity(cx.instance());
     match noted.filter(|note| Some(note.postmaster) == now) {
@@ -28,7 +28,7 @@ pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
 }
 
 /// Notes that the server is in recovery and has made progress.
-pub(crate) fn note_recovery(cx: &Context) {
+pub fn note_recovery(cx: &Context) {
     let postmaster = progress::postmaster_identity(cx.instance());
     let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked: Timer::now() });
     if cx.notes.load().server.recovery.is_none() {
@@ -38,7 +38,7 @@ pub(crate) fn note_recovery(cx: &Context) {
 }
 
 /// Notes that the server has answered after a recovery that a start did not wait for.
-pub(crate) fn note_end(cx: &Context) {
+pub fn note_end(cx: &Context) {
     if cx.notes.load().server.recovery.is_none() {
         return;
     }
@@ -50,12 +50,7 @@ pub(crate) fn note_end(cx: &Context) {
 }
 
 /// Terminates clients whose queries block replay. Queries survive a promotion, but it must not wait for them.
-pub(crate) fn terminate_blocking_clients(
-    cx: &Context,
-    session: Option<&Session>,
-    idle: Duration,
-    looked: &mut Instant,
-) {
+pub fn terminate_blocking_clients(cx: &Context, session: Option<&Session>, idle: Duration, looked: &mut Instant) {
     if idle < HELD_UP || looked.elapsed() < HELD_UP {
         return;
     }

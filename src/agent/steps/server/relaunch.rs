@@ -26,7 +26,7 @@ const TO_BEGIN: Duration = Duration::from_secs(2);
 
 /// The server that this action has launched, and how.
 #[derive(Debug, Default)]
-pub(crate) struct Launching {
+pub struct Launching {
     pub(super) server: Option<Launched>,
     pub(super) overrides: Option<Override>,
     /// It has already exited once.
@@ -42,40 +42,40 @@ pub(crate) struct Launching {
     /// It is not launched within a promotion, which has written the `synchronous_standby_names` that it needs.
     pub(super) stays_standby: bool,
     /// Clients wait for this action and not for this server, so its recovery is left to the monitor.
-    pub(crate) returns_at_once: bool,
+    pub returns_at_once: bool,
     /// A last primary is not launched at all if that would empty its unlogged tables: see [`super::unlogged`].
-    pub(crate) may_await_election: bool,
+    pub may_await_election: bool,
 }
 
 impl Launching {
     /// For the restart of the only primary after its clean shutdown.
-    pub(crate) fn after_handing_over() -> Launching {
+    pub fn after_handing_over() -> Launching {
         Launching { is_compared: true, ..Launching::default() }
     }
 
     /// For the restart of a running standby whose WAL is known to lead to the primary's timeline.
-    pub(crate) fn on_course(cx: &Context) -> Launching {
+    pub fn on_course(cx: &Context) -> Launching {
         Launching { is_compared: true, without_archive: overrides::runs_without_archive(cx), ..Launching::default() }
     }
 
     /// For the restart of one whose WAL may go beyond the primary's fork. It stays as it is until a monitor repairs it.
-    pub(crate) fn confined_to(timeline: Timeline) -> Launching {
+    pub fn confined_to(timeline: Timeline) -> Launching {
         let overrides = Some(Override::WithoutArchive(Some(timeline)));
         Launching { is_compared: true, overrides, ..Launching::default() }
     }
 
     /// For the restart of one that would target another timeline.
-    pub(crate) fn on_timeline(timeline: Timeline) -> Launching {
+    pub fn on_timeline(timeline: Timeline) -> Launching {
         Launching { overrides: Some(Override::OnTimeline(timeline)), ..Launching::default() }
     }
 
     /// For the restart of one whose `restore_command` hangs.
-    pub(crate) fn without_archive() -> Launching {
+    pub fn without_archive() -> Launching {
         Launching { without_archive: true, ..Launching::default() }
     }
 
     /// Whether this promotion, or the one before it, has given up the archive.
-    pub(crate) fn has_left_archive(&self) -> bool {
+    pub fn has_left_archive(&self) -> bool {
         self.without_archive
     }
 
@@ -103,27 +103,27 @@ impl Launching {
 }
 
 /// Chooses the overrides for a start within a promotion, which has no primary to compare with.
-pub(crate) fn begin_without_primary(cx: &Context, launching: &mut Launching) {
+pub fn begin_without_primary(cx: &Context, launching: &mut Launching) {
     if launching.server.is_none() && cx.request.in_cluster() {
         launching.overrides = launching.overrides.or_else(|| overrides::prepare_start_without_primary(cx, true));
     }
 }
 
 /// Stops a server that targets an abandoned timeline, to be restarted with `timeline` as its target.
-pub(crate) fn keep_to(cx: &Context, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
+pub fn keep_to(cx: &Context, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
     launching.overrides = Some(Override::OnTimeline(timeline));
     stop_for_relaunch(cx, launching)
 }
 
 /// Does so for a starting server that cannot find its checkpoint. Returns whether it did.
-pub(crate) fn leave_foreign_timeline(cx: &Context, launching: &mut Launching) -> Result<bool, Failure> {
+pub fn leave_foreign_timeline(cx: &Context, launching: &mut Launching) -> Result<bool, Failure> {
     let Some(own) = misses_checkpoint(cx) else { return Ok(false) };
     keep_to(cx, launching, own).map(|()| true)
 }
 
 /// The options with which a failed promotion had to start the server, as long as no node is promoted. Replay may
 /// have outlasted that promotion, and would otherwise have to start over.
-pub(crate) fn as_noted(cx: &Context) -> Launching {
+pub fn as_noted(cx: &Context) -> Launching {
     let nobody_is_promoted = |_: &RelaunchNote| {
         cx.primaries().promoted_nodes(cx.deadline().at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
     };
@@ -140,7 +140,7 @@ pub(crate) fn as_noted(cx: &Context) -> Launching {
 }
 
 /// Notes the options for the next action, in case this promotion does not complete.
-pub(crate) fn note_relaunch(cx: &Context, launching: &Launching) {
+pub fn note_relaunch(cx: &Context, launching: &Launching) {
     let timeline = match launching.overrides {
         Some(Override::OnTimeline(timeline)) => Some(timeline.0),
         _ => None,
@@ -152,13 +152,13 @@ pub(crate) fn note_relaunch(cx: &Context, launching: &Launching) {
 }
 
 /// Stops a server whose archive hangs, to be restarted without the archive.
-pub(crate) fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+pub fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
     warn_of_hanging_archive(cx);
     launching.without_archive = true;
     stop_for_relaunch(cx, launching)
 }
 
-pub(crate) fn warn_of_hanging_archive(cx: &Context) {
+pub fn warn_of_hanging_archive(cx: &Context) {
     let s = progress::fetches_for(cx.instance()).unwrap_or_default().as_secs();
     log::warn!(
         "restore_command has not returned for {s} s and blocks the server; restarting the server without its \
@@ -168,7 +168,7 @@ pub(crate) fn warn_of_hanging_archive(cx: &Context) {
 
 /// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait
 /// for the receiver.
-pub(crate) fn leave_upstream(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+pub fn leave_upstream(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
     let ended = shutdown::stop_by_force(cx.instance(), budget(cx.deadline().remaining() / 2));
     ended?;
     (launching.without_upstream, launching.server) = (true, None);
@@ -176,14 +176,14 @@ pub(crate) fn leave_upstream(cx: &Context, launching: &mut Launching) -> Result<
 }
 
 /// Stops the server, so that the caller's next step launches it again.
-pub(crate) fn stop_for_relaunch(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+pub fn stop_for_relaunch(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
     stopping::stop_for_restart(cx)?;
     launching.server = None;
     Ok(())
 }
 
 /// Stops a server whose settings are too low to continue replay, to be restarted with the primary's values.
-pub(crate) fn raise(cx: &Context, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
+pub fn raise(cx: &Context, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
     launching.note_raised(lower);
     stop_for_relaunch(cx, launching)
 }
@@ -191,7 +191,7 @@ pub(crate) fn raise(cx: &Context, launching: &mut Launching, lower: Vec<Lower>) 
 /// The current timeline of a server that is about to be promoted, if it targets an abandoned one. It would record
 /// the target as the new timeline's parent (`writeTimeLineHistory` gets the target), and other nodes would not find
 /// their fork point. WAL from the archive is replayed first.
-pub(crate) fn targets_abandoned(cx: &Context, session: &Session) -> Option<Timeline> {
+pub fn targets_abandoned(cx: &Context, session: &Session) -> Option<Timeline> {
     let own = cx.positions().current_position(session)?;
     let younger = history_files::younger_timelines(cx.instance(), own.timeline);
     let elsewhere = timeline_ahead(own, &younger)?;
@@ -213,7 +213,7 @@ pub(crate) fn targets_abandoned(cx: &Context, session: &Session) -> Option<Timel
 }
 
 /// The own timeline of a starting server, if it waits for its checkpoint on an abandoned one.
-pub(crate) fn misses_checkpoint(cx: &Context) -> Option<Timeline> {
+pub fn misses_checkpoint(cx: &Context) -> Option<Timeline> {
     let age = progress::age(cx.instance()).filter(|age| *age >= TO_BEGIN)?;
     let target = history_files::target_before_recovery(cx.instance(), age)?;
     let control = control::read(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok()?;

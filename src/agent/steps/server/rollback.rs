@@ -9,7 +9,7 @@ use crate::sys::Deadline;
 use crate::types::Failure;
 
 /// It comes before all else in a start, which goes by whether the node has a database.
-pub(crate) fn put_old_data_back(request: &Request) -> Result<(), Failure> {
+pub fn put_old_data_back(request: &Request) -> Result<(), Failure> {
     let deadline = Deadline::after(request.meta.timeout / 2);
     let is_rolled_back = |plan: u64| {
         let cib = if request.in_cluster() { Cib::query(deadline).ok() } else { None };

@@ -11,7 +11,6 @@ use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::Event;
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::rejoin::entry::Preparation;
-use crate::agent::steps::report::reason_kind;
 use crate::agent::steps::{archive, checks, rejoin, restored, sync};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
@@ -22,19 +21,19 @@ use crate::instance::{Session, restore, upgrade};
 use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
-use crate::policy::reason_kind::ReasonKind;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
+use crate::types::ReasonKind;
 use crate::types::{ExitCode, Failure, State};
 
 /// Takes the steps of [`start::next`] until the instance is a standby that answers, or is about to become one: a
 /// rewind or clone may outlast this action.
-pub(crate) fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> {
+pub fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> {
     launch_standby(cx, check, relaunch::as_noted(cx))
 }
 
 /// Like [`become_standby`], with the given launch options.
-pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
+pub fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
     cx.notes.change(|notes| (notes.transition.departure, notes.transition.deferred_start) = (None, None));
     defer_to_restore_or_upgrade(cx)?;
     launched.stays_standby = true;
@@ -115,14 +114,9 @@ fn finish_launch(cx: &Context, check: Check, launched: &Launching, session: Opti
 fn defer_to_restore_or_upgrade(cx: &Context) -> Result<(), Failure> {
     if restore::is_unfinished(cx.instance()) {
         let failure = Failure::generic("a restore is unfinished here; run pgbaton restore --cancel");
-        return Err(reason_kind::note(cx, ReasonKind::UnfinishedRestore, failure));
+        return Err(failure.with_kind(ReasonKind::UnfinishedRestore));
     }
-    defer_to_upgrade(cx)
-}
-
-fn defer_to_upgrade(cx: &Context) -> Result<(), Failure> {
-    let Err(reason) = upgrade::aside::before_start(cx.instance()) else { return Ok(()) };
-    Err(reason_kind::note(cx, reason.kind, Failure::generic(reason.text)))
+    Ok(upgrade::aside::before_start(cx.instance())?)
 }
 
 /// Refuses a backup restored with `recovery.signal`: it would become a standby instead of reaching its recovery
@@ -141,7 +135,7 @@ fn refuse_recovery_signal(cx: &Context, check: Check) -> Result<(), Failure> {
 }
 
 /// Takes one step and returns what is being waited for next.
-pub(crate) fn take_step(cx: &Context, step: Step, check: Check, launched: &mut Launching) -> Result<String, Failure> {
+pub fn take_step(cx: &Context, step: Step, check: Check, launched: &mut Launching) -> Result<String, Failure> {
     match step {
         Step::Done => Ok(String::new()),
         Step::Wait(what) => Ok(what),
@@ -176,7 +170,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     }
     rejoin::entry::refuse_half_made(cx)?;
     // This action may have filled the directory since it began.
-    defer_to_upgrade(cx)?;
+    upgrade::aside::before_start(cx.instance())?;
     refuse_without_wal(cx)?;
     // A primary loses the archive status of its WAL only in a power failure.
     let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
@@ -214,7 +208,7 @@ fn refuse_without_wal(cx: &Context) -> Result<(), Failure> {
         "{} is missing, or its volume is not mounted; if it is lost, clone the instance with 'pgbaton reinit NODE'",
         wal.display()
     );
-    Err(reason_kind::note(cx, ReasonKind::Incomplete, Failure::new(ExitCode::NotInstalled, why)))
+    Err(Failure::new(ExitCode::NotInstalled, why).with_kind(ReasonKind::Incomplete))
 }
 
 fn prepare_files(cx: &Context, control: Option<&ControlData>, was_primary: bool) -> Result<(), Failure> {
@@ -279,7 +273,7 @@ fn set_first_segment_aside(cx: &Context, control: &ControlData) {
 }
 
 /// Starts a server that has no `standby.signal`. Waits until it answers, or returns its last words.
-pub(crate) fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
+pub fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
     launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
     log::info!("starting the server again as the primary");
     let mut server = launch::spawn(cx.instance(), &[])?;

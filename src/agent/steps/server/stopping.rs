@@ -13,18 +13,18 @@ use crate::survey::node::ONE_LOOK;
 use crate::types::{Failure, NodeName};
 
 /// Whether the notes say that an administrator promoted this server.
-pub(crate) fn was_promoted_by_hand(cx: &Context) -> bool {
+pub fn was_promoted_by_hand(cx: &Context) -> bool {
     cx.notes.load().origin.is_by_hand()
 }
 
 /// Stops the server in half of the remaining time: the action has more to do afterwards.
-pub(crate) fn stop_for_restart(cx: &Context) -> Result<(), Failure> {
+pub fn stop_for_restart(cx: &Context) -> Result<(), Failure> {
     let ended = shutdown::stop(cx.instance(), budget(cx.deadline().remaining() / 2), &[], &|| false);
     ended.map(drop).map_err(Failure::of)
 }
 
 /// The WAL senders that this primary's shutdown need not wait for. In doubt a receiver counts as a node.
-pub(crate) fn outside_senders(cx: &Context, session: &Session) -> Senders {
+pub fn outside_senders(cx: &Context, session: &Session) -> Senders {
     let deadline = cx.deadline().at_most(ONE_LOOK);
     let decoding = standbys::decoding(session, deadline).unwrap_or_default();
     let mut receivers = standbys::sending(session, deadline).map(|sending| sending.receivers).unwrap_or_default();
@@ -42,7 +42,7 @@ pub(crate) fn outside_senders(cx: &Context, session: &Session) -> Senders {
 
 /// Stops the server within this time. A manually promoted one is stopped by force: the checkpoint of a fast
 /// shutdown would remove WAL from before the promotion, which a rewind needs, and there is no handover.
-pub(crate) fn end(
+pub fn end(
     cx: &Context,
     time: Duration,
     senders: &Senders,
@@ -56,7 +56,7 @@ pub(crate) fn end(
 }
 
 /// Turns a shutdown that somebody else began into a fast one, leaving some time for the rest of the action.
-pub(crate) fn finish_shutdown(cx: &Context) -> Result<(), Failure> {
+pub fn finish_shutdown(cx: &Context) -> Result<(), Failure> {
     log::warn!("the server is already shutting down; not waiting for its clients");
     end(cx, cx.deadline().remaining() * 6 / 10, &Senders::default(), &|| takeover::find_successor(cx, None).is_some())
         .map(drop)

@@ -13,7 +13,7 @@ use crate::types::{ExitCode, Failure, NodeName, State};
 
 /// Whether the configuration is checked before the server is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Check {
+pub enum Check {
     /// For `start`: refuse a server whose configuration is unusable.
     Configuration,
     /// For `demote` and `promote`: a configuration mistake must not keep a server down that was running a moment ago.
@@ -22,12 +22,7 @@ pub(crate) enum Check {
 
 /// Gives way if the server has been unresponsive for too long. Called in every round of a wait; `answered` is when
 /// the server last responded.
-pub(crate) fn fail_if_unresponsive(
-    cx: &Context,
-    state: &State,
-    answered: &mut Instant,
-    check: Check,
-) -> Result<(), Failure> {
+pub fn fail_if_unresponsive(cx: &Context, state: &State, answered: &mut Instant, check: Check) -> Result<(), Failure> {
     match state {
         State::Silent { .. } if answered.elapsed() < STALLED => return Ok(()),
         State::Silent { why, .. } => fail_for_another(cx, check, &format!("the server is unresponsive: {why}"))?,
@@ -38,13 +33,13 @@ pub(crate) fn fail_if_unresponsive(
 }
 
 /// Checks that the volumes respond, before the files of a stopped instance are read.
-pub(crate) fn await_volumes(cx: &Context, check: Check) -> Result<(), Failure> {
+pub fn await_volumes(cx: &Context, check: Check) -> Result<(), Failure> {
     volume::stuck_volume(cx.instance(), cx.deadline().at_most(STALLED))
         .map_or(Ok(()), |why| fail_for_another(cx, check, &why))
 }
 
 /// Writes `standby.signal`, the first write that has to reach the disk before a start.
-pub(crate) fn write_standby_signal(cx: &Context, check: Check) -> Result<(), Failure> {
+pub fn write_standby_signal(cx: &Context, check: Check) -> Result<(), Failure> {
     let written = match signal_file::write_standby_signal(cx.instance(), cx.deadline().at_most(STALLED)) {
         Err(stuck @ SignalFileError::Timeout(_)) => {
             fail_for_another(cx, check, &stuck.to_string())?;
@@ -57,7 +52,7 @@ pub(crate) fn write_standby_signal(cx: &Context, check: Check) -> Result<(), Fai
 
 /// Fails if another node can take over. A start fails with a hard error: Pacemaker would retry any other up to
 /// `migration-threshold` times.
-pub(crate) fn fail_for_another(cx: &Context, check: Check, why: &str) -> Result<(), Failure> {
+pub fn fail_for_another(cx: &Context, check: Check, why: &str) -> Result<(), Failure> {
     if !cx.request.in_cluster() || !cx.peers().can_another_take_over().unwrap_or(false) {
         return Ok(());
     }
@@ -74,7 +69,7 @@ pub(crate) fn fail_for_another(cx: &Context, check: Check, why: &str) -> Result<
 
 /// A node that has this instance's data, is in the cluster and may be promoted. It is one of `close` or, with no
 /// server to ask, one of those the last monitor saw. `None` also if that cannot be determined.
-pub(crate) fn find_successor(cx: &Context, close: Option<&[String]>) -> Option<NodeName> {
+pub fn find_successor(cx: &Context, close: Option<&[String]>) -> Option<NodeName> {
     if !cx.request.in_cluster() {
         return None;
     }

@@ -16,7 +16,7 @@ const LOOK: Duration = Duration::from_secs(10);
 
 /// The files that such a standby lacks.
 #[derive(Debug)]
-pub(crate) struct Lacking {
+pub struct Lacking {
     fork: Position,
     next: Timeline,
     histories: Vec<(Timeline, String)>,
@@ -24,7 +24,7 @@ pub(crate) struct Lacking {
 }
 
 /// What this instance lacks to follow the `primary` on its `timeline`. Without an answer PostgreSQL is left to itself.
-pub(crate) fn find(cx: &Context, primary: &NodeName, timeline: Timeline) -> Option<Lacking> {
+pub fn find(cx: &Context, primary: &NodeName, timeline: Timeline) -> Option<Lacking> {
     try_to_find(cx, primary, timeline, cx.deadline().at_most(LOOK.min(cx.deadline().remaining() / 2))).unwrap_or_else(
         |failure| {
             log::warn!("cannot check for a part of a record where the timeline of {primary} begins: {failure}");
@@ -55,7 +55,7 @@ fn try_to_find(
 }
 
 /// Writes the files while the server is down. A failure must not keep it from being started.
-pub(crate) fn supply(cx: &Context, Lacking { fork, next, histories, segment_size }: Lacking) {
+pub fn supply(cx: &Context, Lacking { fork, next, histories, segment_size }: Lacking) {
     let deadline = cx.deadline().at_most(cx.deadline().remaining() / 2);
     match torn_record::begin_timeline(cx.instance(), (fork, next), histories, segment_size, deadline) {
         Ok(()) => log::info!("this standby has a part of a record at {fork}; it starts from there on timeline {next}"),

@@ -13,7 +13,7 @@ use crate::survey::timeline::QUESTIONS;
 use crate::types::{Failure, UnloggedData};
 
 /// Whether the server stays down for its unlogged tables.
-pub(crate) fn is_waiting(cx: &Context) -> bool {
+pub fn is_waiting(cx: &Context) -> bool {
     cx.notes.load().transition.deferred_start.is_some_and(|deferred| deferred.awaits_election_since.is_some())
 }
 
@@ -81,12 +81,12 @@ fn other_primary(cx: &Context) -> Option<String> {
     promoted.into_iter().find(|node| *node != own).map(|node| format!("{node} is the primary"))
 }
 
-pub(crate) fn warn_of_loss(why: &str) {
+pub fn warn_of_loss(why: &str) {
     log::warn!("{why}; starting the server as a standby, which empties its unlogged tables and resets their sequences");
 }
 
 /// Has Pacemaker pick this node. Once an election has begun, the scores are its business.
-pub(crate) fn ask_to_be_picked(cx: &Context) {
+pub fn ask_to_be_picked(cx: &Context) {
     if is_waiting(cx) && !cx.notes.load().election.is_undecided() {
         raise_score(cx).unwrap_or_else(|why| log::warn!("another node may be promoted instead of this one: {why}"));
     }

@@ -11,7 +11,7 @@ use crate::policy::site::facts::StandbySite;
 use crate::survey::site;
 
 /// Begins an action that may start, rewind or clone a standby. The result stays in the context.
-pub(crate) fn look_and_adopt(cx: &Context) {
+pub fn look_and_adopt(cx: &Context) {
     if !cx.has_other_site() || second_promotion::is_primary(cx) {
         return;
     }

@@ -20,7 +20,7 @@ const GLANCE: Duration = Duration::from_secs(1);
 
 /// The kind of promotion that this site may make.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Allowed {
+pub enum Allowed {
     /// The record does not name the other site as the last primary, or there is no other site.
     WithinSite,
     /// This site takes over from the other.
@@ -31,7 +31,7 @@ pub(crate) enum Allowed {
 }
 
 /// Fails unless this site may promote.
-pub(crate) fn allow_promotion(cx: &Context) -> Result<Allowed, Failure> {
+pub fn allow_promotion(cx: &Context) -> Result<Allowed, Failure> {
     if !cx.has_other_site() {
         return Ok(Allowed::WithinSite);
     }
@@ -53,12 +53,12 @@ pub(crate) fn allow_promotion(cx: &Context) -> Result<Allowed, Failure> {
 }
 
 /// Notes that the promotion was refused, for [`lasting_refusal`].
-pub(crate) fn note_refusal(cx: &Context) {
+pub fn note_refusal(cx: &Context) {
     cx.notes.change(|notes| notes.site.promotion_refused = true);
 }
 
 /// Why a node whose promotion was refused does not stand again. Each attempt would cost a failure and a restart.
-pub(crate) fn lasting_refusal(cx: &Context) -> Option<String> {
+pub fn lasting_refusal(cx: &Context) -> Option<String> {
     // Asking the other site takes time, which an election spends only after a refusal.
     if !cx.has_other_site() || !cx.notes.load().site.promotion_refused {
         return None;
@@ -67,7 +67,7 @@ pub(crate) fn lasting_refusal(cx: &Context) -> Option<String> {
 }
 
 /// The same for a monitor that finds no primary and no score here, and so may never get as far as a promotion.
-pub(crate) fn refusal(cx: &Context) -> Option<String> {
+pub fn refusal(cx: &Context) -> Option<String> {
     if !cx.has_other_site() {
         return None;
     }
@@ -114,7 +114,7 @@ fn refuse_or_give_way(cx: &Context, reading: &Reading, patience: Duration) -> Op
 }
 
 /// For a primary's monitor: the condition to report while both sites take writes. Only a person can choose one.
-pub(crate) fn two_writers(cx: &Context, every: Duration) -> Option<Condition> {
+pub fn two_writers(cx: &Context, every: Duration) -> Option<Condition> {
     if !cx.has_other_site() {
         return None;
     }

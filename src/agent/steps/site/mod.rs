@@ -1,7 +1,7 @@
 //! What the actions do for two sites. Without the parameter `other_site`, every function here returns at once.
 
-pub(crate) mod adoption;
-pub(crate) mod guard;
-pub(crate) mod notes;
-pub(crate) mod upkeep;
-pub(crate) mod upstream;
+pub mod adoption;
+pub mod guard;
+pub mod notes;
+pub mod upkeep;
+pub mod upstream;

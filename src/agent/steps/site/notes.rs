@@ -7,7 +7,7 @@ use crate::agent::notes::Timer;
 /// The last answers of the other site.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct SiteNotes {
+pub struct SiteNotes {
     /// When this primary last found that the other site takes no writes.
     #[serde(rename = "asked_ms")]
     pub(super) asked: Option<Timer>,

@@ -21,7 +21,7 @@ use crate::types::{Failure, NodeName, Position, Role, Score};
 
 /// Whether this standby gets the duties of a standby site. In doubt, one that is set up as the standby leader does: the
 /// duties of a single site would give it a slot that the other site lacks.
-pub(crate) fn applies(cx: &Context, session: &Session) -> bool {
+pub fn applies(cx: &Context, session: &Session) -> bool {
     match cx.site.get() {
         Some(Site::Standby(_)) => true,
         Some(Site::Active) => false,
@@ -31,7 +31,7 @@ pub(crate) fn applies(cx: &Context, session: &Session) -> bool {
 
 /// For a standby that answers: sets its upstream, checks and repairs it, and sets its score and its slots. While the
 /// site cannot be read, it is only checked and repaired.
-pub(crate) fn follow_and_rank(cx: &Context, session: &Session) -> Option<Condition> {
+pub fn follow_and_rank(cx: &Context, session: &Session) -> Option<Condition> {
     let Some(site) = cx.standby_site() else { return standby::check_and_repair(cx, session) };
     let own = cx.node.name().ok()?;
     forget_election(cx, &own);
@@ -41,7 +41,7 @@ pub(crate) fn follow_and_rank(cx: &Context, session: &Session) -> Option<Conditi
         log::warn!("cannot tell the cluster how far this node is behind the other site: {failure}");
     }
     let condition = standby::check_and_repair(cx, session);
-    let state = condition.as_ref().map(Condition::state);
+    let state = condition.as_ref().map(|condition| condition.state.clone());
     let is_disqualified = site.durable.lacks.contains_key(&own);
     let may_answer =
         position.is_none_or(|ours| Known::of(&site.durable).may_answer_for_site(ours.timeline, is_disqualified));
@@ -68,7 +68,7 @@ pub(crate) fn follow_and_rank(cx: &Context, session: &Session) -> Option<Conditi
 }
 
 /// Keeps the site's address off a node that is being rewound or cloned, which may take hours.
-pub(crate) fn stand_aside_while_rejoining(cx: &Context) {
+pub fn stand_aside_while_rejoining(cx: &Context) {
     if let Some(site) = cx.standby_site().filter(|_| cx.directory().is_being_rebuilt()) {
         set_score(cx, site, |_| Part::Unfit);
         slots::finish_withdrawing_hold(cx, slots::begin_withdrawing_hold(cx));

@@ -33,7 +33,7 @@ pub(super) fn follow(cx: &Context, session: &Session, site: &StandbySite) {
 }
 
 /// Ends a stream from the other site, if this node has one.
-pub(crate) fn leave_other_site(cx: &Context, session: &Session) {
+pub fn leave_other_site(cx: &Context, session: &Session) {
     if !cx.has_other_site() {
         return;
     }
@@ -47,14 +47,14 @@ pub(crate) fn leave_other_site(cx: &Context, session: &Session) {
 }
 
 /// The same for a monitor, if this is known to be the active site.
-pub(crate) fn leave_if_activated(cx: &Context, session: &Session) {
+pub fn leave_if_activated(cx: &Context, session: &Session) {
     if matches!(cx.site.get(), Some(Site::Active)) {
         leave_other_site(cx, session);
     }
 }
 
 /// The same before a vote, which assumes that no more WAL enters the cluster.
-pub(crate) fn leave_before_vote(cx: &Context) {
+pub fn leave_before_vote(cx: &Context) {
     if cx.has_other_site() {
         let session = connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK));
         session.iter().for_each(|session| leave_other_site(cx, session));

@@ -68,7 +68,7 @@ pub(super) fn any_exist(keeper: &Keeper<'_>) -> bool {
 }
 
 /// The administrator's priorities, behind the number of slots.
-pub(crate) fn priorities(cx: &Context, notes: &SlotNotes) -> Priorities {
+pub fn priorities(cx: &Context, notes: &SlotNotes) -> Priorities {
     let priorities = cx.request.parameters.failover_priority().unwrap_or_default();
     if cx.request.parameters.failover_slots() == Ok(true) { priorities.after_slots(&notes.copies) } else { priorities }
 }

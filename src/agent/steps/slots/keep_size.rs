@@ -16,14 +16,14 @@ use crate::sys::Deadline;
 use crate::types::{Failure, SharedSettings, UseSlots};
 
 /// Before a promotion or a demotion, whose checkpoints remove WAL. Usually a monitor has done it.
-pub(crate) fn ensure(cx: &Context, session: &Session) {
+pub fn ensure(cx: &Context, session: &Session) {
     if cx.request.in_cluster() && cx.notes.load().keep_size.read_at.is_none() {
         maintain(cx, session);
     }
 }
 
 /// Brings the size up to date. If that took a reload, returns a session that has the new configuration.
-pub(crate) fn maintain(cx: &Context, session: &Session) -> Option<Session> {
+pub fn maintain(cx: &Context, session: &Session) -> Option<Session> {
     let deadline = cx.deadline().at_most(2 * ONE_LOOK);
     let mut notes = cx.notes.load().keep_size;
     let adjusted = adjust(cx, session, &mut notes, deadline);

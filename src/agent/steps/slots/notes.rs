@@ -11,7 +11,7 @@ use crate::types::NodeName;
 /// The replication slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct SlotNotes {
+pub struct SlotNotes {
     /// The nodes that the cluster knew when it was asked last.
     pub(super) nodes: Vec<String>,
     /// Those that had an instance of the resource.
@@ -54,11 +54,11 @@ pub(crate) struct SlotNotes {
 
 impl SlotNotes {
     /// For a `primary_slot_name` that may no longer be the one that the last monitor has written.
-    pub(crate) fn forget_slot_name(&mut self) {
+    pub fn forget_slot_name(&mut self) {
         (self.written_name, self.name_asked) = (None, None);
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         let has_new_parameters = matches!(event, Event::ParametersChanged { .. });
         if has_new_parameters || event.may_change_instances() {
             (self.nodes_asked, self.name_asked, self.look_failed) = (None, None, None);
@@ -78,7 +78,7 @@ impl SlotNotes {
 /// The WAL that is kept without slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct KeepSizeNotes {
+pub struct KeepSizeNotes {
     /// The load time of the server's configuration and the digest of the parameters, for which the next two hold.
     pub(super) read_at: Option<(String, u64)>,
     /// `None` if the agent leaves `wal_keep_size` alone.
@@ -94,7 +94,7 @@ pub(crate) struct KeepSizeNotes {
 }
 
 impl KeepSizeNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if event == Event::Start {
             self.read_at = None;
         }

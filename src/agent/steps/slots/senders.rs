@@ -15,7 +15,7 @@ const EXITING: Duration = Duration::from_millis(500);
 
 /// For a standby. If a demoted primary had to run before its virtual address had left, standbys connected to it. Their
 /// senders have nothing left to send, and each keeps a core busy once the timeline has ended (seen with 15).
-pub(crate) fn end_all_dead(cx: &Context, session: &Session) {
+pub fn end_all_dead(cx: &Context, session: &Session) {
     end_dead_among(cx, session, |_| true);
 }
 

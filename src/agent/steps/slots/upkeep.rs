@@ -31,7 +31,7 @@ static NOBODY: BTreeMap<NodeName, Lsn> = BTreeMap::new();
 static NOTHING: BTreeMap<SlotName, Duration> = BTreeMap::new();
 
 /// Creates, advances and drops the agent's slots; on a standby it also maintains `primary_slot_name`.
-pub(crate) fn maintain(cx: &Context, role: Role, session: &Session) {
+pub fn maintain(cx: &Context, role: Role, session: &Session) {
     let before = cx.notes.load();
     let mut notes = before.clone();
     if let Err(failure) = try_to_maintain(cx, role, session, &mut notes.slots) {
@@ -75,7 +75,7 @@ fn try_to_maintain(cx: &Context, role: Role, session: &Session, notes: &mut Slot
 
 /// Sets `primary_slot_name` before the demotion of a primary that has never been a standby. It would otherwise stream
 /// without its slot, and a later monitor would interrupt that stream while commits wait for it.
-pub(crate) fn name_own_slot(cx: &Context, session: &Session) {
+pub fn name_own_slot(cx: &Context, session: &Session) {
     if cx.notes.load().slots.published.is_none() {
         return;
     }
@@ -107,14 +107,14 @@ fn forget_published_hold(cx: &Context) {
 }
 
 /// Starts withdrawing the hold that this node published as the primary.
-pub(crate) fn begin_withdrawing_hold(cx: &Context) -> Option<Running> {
+pub fn begin_withdrawing_hold(cx: &Context) -> Option<Running> {
     cx.notes.load().slots.published?;
     let begun = wal_retention::begin_publishing_hold(cx.cluster(), None);
     begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
 }
 
 /// Waits briefly for the hold to be withdrawn. If that fails, a monitor does it later.
-pub(crate) fn finish_withdrawing_hold(cx: &Context, withdrawing: Option<Running>) {
+pub fn finish_withdrawing_hold(cx: &Context, withdrawing: Option<Running>) {
     let Some(running) = withdrawing else { return };
     match running.finish(cx.deadline().at_most(Duration::from_secs(1))) {
         Ok(_) => forget_published_hold(cx),

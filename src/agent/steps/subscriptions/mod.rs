@@ -1,6 +1,6 @@
 //! The primary makes subscriptions wait for a standby, as other commits do; see [`crate::policy::subscriptions`].
 
-pub(crate) mod notes;
+pub mod notes;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const TIME: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_secs(10);
 
 /// For every monitor of the primary, so that a new subscription is unprotected for one interval at most.
-pub(crate) fn raise_commits(cx: &Context, session: &Session) {
+pub fn raise_commits(cx: &Context, session: &Session) {
     let deadline = cx.deadline().at_most(TIME);
     let mut found = match subscriptions::of_synchronous_server(session, deadline) {
         Ok(found) => found,

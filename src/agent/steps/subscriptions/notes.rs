@@ -8,7 +8,7 @@ use crate::agent::notes::Timer;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct SubscriptionNotes {
+pub struct SubscriptionNotes {
     /// The databases in which a subscription could not be changed, with the time of the last try.
     pub(super) failed: BTreeMap<String, Timer>,
 }

@@ -26,7 +26,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(30);
 
 /// Before a launch: makes sure that a promotion by hand finds a setting under which commits wait. The cluster is not
 /// asked, because a switchover waits for this.
-pub(crate) fn prepare_launch(cx: &Context) {
+pub fn prepare_launch(cx: &Context) {
     if !cx.request.in_cluster() || !mode::is_on(cx) {
         return;
     }
@@ -41,7 +41,7 @@ pub(crate) fn prepare_launch(cx: &Context) {
 
 /// For the monitor of a streaming standby: gives it a setting that is not empty. Its checkpointer may take minutes
 /// to read the first such value, which a failover must not have to wait for. Under `sync=off`, takes that back.
-pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
+pub fn prepare_ahead(cx: &Context, session: &Session) {
     mode::decide(cx, session);
     let deadline = cx.deadline().at_most(ONE_LOOK);
     let prepared = match mode::wish(cx) {
@@ -58,7 +58,7 @@ pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
 }
 
 /// Does that for the successor of a primary that still serves clients, and is to be its standby.
-pub(crate) fn prepare_succession(cx: &Context) {
+pub fn prepare_succession(cx: &Context) {
     let is_due = mode::is_on(cx)
         && cx.is_candidate()
         && cx.request.notification.is_switchover()
@@ -109,7 +109,7 @@ fn wanted_setting(
 }
 
 /// Whether this standby needs another setting before it may be promoted with these `trusted` voters.
-pub(crate) fn needs_new_setting(cx: &Context, own: &NodeName, known: &Known, trusted: &Nodes) -> bool {
+pub fn needs_new_setting(cx: &Context, own: &NodeName, known: &Known, trusted: &Nodes) -> bool {
     let wish = mode::wish(cx).ok().flatten();
     let wanted = wanted_setting(cx, own, known, wish.as_ref(), trusted);
     wanted.is_some_and(|wanted| wanted.count > 0 && !has_as_strict(cx, &wanted))
@@ -136,10 +136,7 @@ fn take_back(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Res
 
 /// Puts the setting into effect under which this elected standby may be promoted. Returns false if that needs a
 /// restart of the server. What is in its files is never trusted: they may be a copy of another node's.
-///
-/// # Errors
-/// When commits have to wait, and might not.
-pub(crate) fn prepare(
+pub fn prepare(
     cx: &Context,
     (known, trusted): (&Known, &Nodes),
     session: Option<&Session>,

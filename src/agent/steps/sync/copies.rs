@@ -34,14 +34,14 @@ fn wish(cx: &Context) -> Option<Wish> {
 }
 
 /// After its vote, makes this standby stream from the candidate.
-pub(crate) fn attach_to_candidate(cx: &Context) {
+pub fn attach_to_candidate(cx: &Context) {
     if let [candidate] = cx.request.notification.promote.as_slice() {
         attach(cx, None, candidate, CANDIDATES_VOTE);
     }
 }
 
 /// For a monitor during an election: does that again. It may have failed, or the candidate have voted too late.
-pub(crate) fn attach_late(cx: &Context, session: &Session) {
+pub fn attach_late(cx: &Context, session: &Session) {
     let candidate = cx.notes.load().election.picked();
     candidate.iter().for_each(|candidate| attach(cx, Some(session), candidate, Duration::ZERO));
 }
@@ -91,9 +91,8 @@ fn served_by(cx: &Context, node: &NodeName) -> Option<Position> {
 
 /// Waits until enough voters have this candidate's WAL.
 ///
-/// # Errors
-/// Under `sync=strict`, when they do not have it by the deadline.
-pub(crate) fn await_enough(
+/// Fails under `sync=strict`, when they do not have it by the deadline.
+pub fn await_enough(
     cx: &Context,
     round: Round<'_>,
     grounds: &Grounds,

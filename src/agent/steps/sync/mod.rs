@@ -1,11 +1,11 @@
 //! Synchronous commits: the primary's upkeep, and what standbys and candidates do. [`crate::policy::sync`] decides.
 
-pub(crate) mod candidate;
-pub(crate) mod copies;
-pub(crate) mod mode;
-pub(crate) mod notes;
+pub mod candidate;
+pub mod copies;
+pub mod mode;
+pub mod notes;
 mod orders;
-pub(crate) mod queries;
-pub(crate) mod restoration;
-pub(crate) mod upkeep;
+pub mod queries;
+pub mod restoration;
+pub mod upkeep;
 mod zones;

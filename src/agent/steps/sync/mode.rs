@@ -14,18 +14,17 @@ use crate::types::{Failure, SyncMode};
 
 /// What the agent is to maintain; `None` for nothing.
 ///
-/// # Errors
-/// When that is not known. Nothing about synchronous commits may be changed then.
-pub(crate) fn wish(cx: &Context) -> Result<Option<Wish>, Failure> {
+/// Fails when that is not known. Nothing about synchronous commits may be changed then.
+pub fn wish(cx: &Context) -> Result<Option<Wish>, Failure> {
     Wish::of(of(cx)?, &cx.request.parameters)
 }
 
 /// Whether commits are known to be the agent's business.
-pub(crate) fn is_on(cx: &Context) -> bool {
+pub fn is_on(cx: &Context) -> bool {
     matches!(wish(cx), Ok(Some(_)))
 }
 
-pub(crate) fn of(cx: &Context) -> Result<SyncMode, Failure> {
+pub fn of(cx: &Context) -> Result<SyncMode, Failure> {
     match cx.request.parameters.sync()? {
         Some(mode) => Ok(mode),
         None => Ok(verdict(cx)?.mode()),

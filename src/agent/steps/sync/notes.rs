@@ -18,7 +18,7 @@ use crate::types::{Claim, NodeName, Position};
 /// What this node knows of the commits that have waited on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct SyncNotes {
+pub struct SyncNotes {
     #[serde(rename = "sync")]
     pub(super) memory: Memory,
     /// The postmaster whose checkpointer has read a `synchronous_standby_names` that is not empty.
@@ -27,35 +27,35 @@ pub(crate) struct SyncNotes {
 
 impl SyncNotes {
     /// How far the standbys have confirmed this node's WAL, as long as commits have waited for them.
-    pub(crate) fn confirmed(&self) -> Option<Position> {
+    pub fn confirmed(&self) -> Option<Position> {
         self.memory.confirmed
     }
 
     /// For when commits may have gone beyond that position without this node's knowledge.
-    pub(crate) fn forget_confirmed(&mut self) {
+    pub fn forget_confirmed(&mut self) {
         self.memory.confirmed = None;
     }
 
     /// See [`Memory::begin_anew`].
-    pub(crate) fn begin_anew(&mut self, ours: Position, claim: Option<&Claim>, was_last_primary: bool) {
+    pub fn begin_anew(&mut self, ours: Position, claim: Option<&Claim>, was_last_primary: bool) {
         self.memory.begin_anew(ours, claim, was_last_primary);
     }
 
     /// Takes in the records, which a monitor has read for another reason.
-    pub(crate) fn note_records(&mut self, records: &Durable) {
+    pub fn note_records(&mut self, records: &Durable) {
         self.memory.refresh(records);
     }
 
-    pub(crate) fn note_started(&mut self, nodes: &[NodeName]) {
+    pub fn note_started(&mut self, nodes: &[NodeName]) {
         self.memory.note_started(nodes);
     }
 
     /// Notes that a command is about to restart or clone this standby.
-    pub(crate) fn note_released(&mut self, standby: &NodeName) {
+    pub fn note_released(&mut self, standby: &NodeName) {
         self.memory.note_released(standby, ms_since_boot());
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::ParametersChanged { .. }) {
             self.memory.warning.checked = None;
         }
@@ -65,14 +65,14 @@ impl SyncNotes {
 /// The `synchronous_standby_names` that a standby keeps ready for its promotion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct StandbyNamesNotes {
+pub struct StandbyNamesNotes {
     /// When this standby last read the record of synchronous commits.
     #[serde(rename = "asked_for_claim_ms")]
     pub(super) record_read: Option<Timer>,
 }
 
 impl StandbyNamesNotes {
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Completed(Operation::Promote) | Event::ParametersChanged { .. }) {
             self.record_read = None;
         }

@@ -15,7 +15,7 @@ use crate::survey::node::ONE_LOOK;
 use crate::types::{NodeName, Rank};
 
 /// For a standby that does not stream: ends the queries that hold up its replay, if commits depend on it.
-pub(crate) fn end_if_commits_need_standby(cx: &Context, session: Option<&Session>) {
+pub fn end_if_commits_need_standby(cx: &Context, session: Option<&Session>) {
     if !is_held_up(cx) {
         return;
     }

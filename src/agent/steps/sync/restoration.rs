@@ -11,7 +11,7 @@ use crate::types::Role;
 
 /// Reads what is on record, and restores the record of synchronous commits if needed. A primary also renews its copy, or
 /// under `sync=off` removes a copy that has outlasted the record.
-pub(crate) fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Durable, ClusterError> {
+pub fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Durable, ClusterError> {
     let (durable, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
     let maintained = match (role, mode::wish(cx)) {
         (Role::Primary, Ok(Some(_))) if durable.claim.claim().is_some() => restore(cx, &found, true, deadline),

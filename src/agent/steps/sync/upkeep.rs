@@ -80,7 +80,7 @@ impl Run {
 }
 
 /// The upkeep of a monitor. Returns the primary's condition, given the one without regard to synchronous commits.
-pub(crate) fn on_monitor(cx: &Context, session: &Session, plain: Option<Condition>) -> Option<Condition> {
+pub fn on_monitor(cx: &Context, session: &Session, plain: Option<Condition>) -> Option<Condition> {
     mode::decide(cx, session);
     match maintain(cx, Some(session), Occasion::Monitor) {
         Ok(None) => plain,
@@ -94,7 +94,7 @@ pub(crate) fn on_monitor(cx: &Context, session: &Session, plain: Option<Conditio
 /// Degrades a primary whose commits depend on its own zone.
 fn with_zones(cx: &Context, outcome: &Outcome, condition: Condition) -> Condition {
     let complaint = zone_complaint(cx, outcome);
-    let mut state = condition.state();
+    let mut state = condition.state.clone();
     if complaint.is_some() && !outcome.commits_wait() && outcome.claim.as_ref().is_some_and(|claim| claim.copies > 1) {
         state = state.with(Remark::OneZone);
     }
@@ -111,13 +111,13 @@ fn joined(first: Option<String>, second: Option<String>) -> Option<String> {
 
 /// The upkeep of a primary that refuses the agent's login, if it is the cluster's. A replication connection may work.
 /// Returns its condition if commits wait, which is then the likely reason why no connection is left.
-pub(crate) fn on_monitor_without_login(cx: &Context) -> Option<Condition> {
+pub fn on_monitor_without_login(cx: &Context) -> Option<Condition> {
     let outcome = is_the_clusters_primary(cx).then(|| maintain(cx, None, Occasion::Monitor))?.ok()??;
     outcome.commits_wait().then(|| outcome.condition(None, None))
 }
 
 /// The upkeep in a notification. Before a stop, commits stop waiting for the standbys concerned.
-pub(crate) fn on_notification(cx: &Context, occasion: Occasion) {
+pub fn on_notification(cx: &Context, occasion: Occasion) {
     if !mode::is_on(cx) || !is_the_clusters_primary(cx) {
         return;
     }
@@ -133,7 +133,7 @@ pub(crate) fn on_notification(cx: &Context, occasion: Occasion) {
 
 /// The upkeep of a node that was promoted with too few standbys. With enough, it is left to the first monitor, which does
 /// not delay the address.
-pub(crate) fn after_promotion(cx: &Context) {
+pub fn after_promotion(cx: &Context) {
     let standbys = cx.request.notification.present_at_promotion().len().saturating_sub(1);
     if mode::wish(cx).ok().flatten().is_none_or(|wish| standbys < wish.standbys) {
         on_notification(cx, Occasion::Notification);
@@ -142,7 +142,7 @@ pub(crate) fn after_promotion(cx: &Context) {
 
 /// Before a demotion: if the nodes of the coming election would not cover the record, changes it while this primary
 /// still can. That is so when standbys are stopped with it, or all are restarted for a new parameter.
-pub(crate) fn prepare_handover(cx: &Context) {
+pub fn prepare_handover(cx: &Context) {
     let planned = &cx.request.notification;
     let is_demoted = || cx.node.name().is_ok_and(|own| planned.demote.contains(&own));
     if !cx.notes.load().sync.memory.has_record || planned.promote.is_empty() || planned.stop.is_empty() || !is_demoted()
@@ -174,7 +174,7 @@ fn maintain_afresh(cx: &Context, occasion: Occasion, leaving: &[NodeName]) -> Op
 }
 
 /// Logs how many clients a shutdown will leave without an answer.
-pub(crate) fn warn_of_waiters(cx: &Context, session: &Session) {
+pub fn warn_of_waiters(cx: &Context, session: &Session) {
     let is_on = mode::is_on(cx);
     let look = is_on.then(|| sync::look(cx.instance(), Some(session), cx.deadline().at_most(ONE_LOOK)));
     if let Some(count @ 1..) = look.and_then(Result::ok).map(|look| look.waiters.len()) {

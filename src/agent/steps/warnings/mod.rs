@@ -1,6 +1,6 @@
 //! Samples what may lead to an outage, and publishes it for `status`. Nothing here fails a monitor.
 
-pub(crate) mod notes;
+pub mod notes;
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ const SOON: Duration = Duration::from_secs(3);
 const LIMIT: Duration = Duration::from_secs(1);
 
 /// A reload makes a sample due at once. Between two samples this costs nothing.
-pub(crate) fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
+pub fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
     let mut notes = cx.notes.load().warnings;
     let is_reloaded = session.is_some_and(|session| session.loaded_at() != notes.loaded_at);
     if !notes.due.is_due() && !is_reloaded {
@@ -59,7 +59,7 @@ pub(crate) fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
 }
 
 /// Notes the nodes that may sort text differently, for the scores. With the locale `C` this costs nothing.
-pub(crate) fn compare_collations(cx: &Context, every: Duration) {
+pub fn compare_collations(cx: &Context, every: Duration) {
     let notes = cx.notes.load().warnings;
     let own = warnings::parse(&notes.text).unwrap_or_default().collations;
     if !notes.comparison_due.is_due() || (own.is_empty() && notes.other_collations.is_empty()) {

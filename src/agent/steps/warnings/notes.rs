@@ -9,7 +9,7 @@ use crate::types::NodeName;
 /// The last sample of what may lead to an outage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct WarningNotes {
+pub struct WarningNotes {
     /// When the next sample is due.
     #[serde(rename = "due_ms")]
     pub(super) due: Timer,
@@ -29,16 +29,16 @@ pub(crate) struct WarningNotes {
 }
 
 impl WarningNotes {
-    pub(crate) fn other_collations(&self) -> Vec<NodeName> {
+    pub fn other_collations(&self) -> Vec<NodeName> {
         self.other_collations.iter().filter_map(|name| name.parse().ok()).collect()
     }
 
     /// For a reading that has changed since the last sample.
-    pub(crate) fn make_sample_due(&mut self) {
+    pub fn make_sample_due(&mut self) {
         self.due = Timer::DUE;
     }
 
-    pub(crate) fn forget_on(&mut self, event: Event) {
+    pub fn forget_on(&mut self, event: Event) {
         if matches!(event, Event::Probe | Event::AttributesLost) {
             (self.published, self.due) = (None, Timer::DUE);
         }

@@ -154,8 +154,8 @@ fn a_return_that_is_done_counts_again_when_nothing_has_come_of_the_next_one() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("main");
     let done = Marker { phase: Phase::Done, ..marker() };
-    let planned = Marker { task: Task::Clone, was_empty: false, done: done.done_for_next(), ..marker() };
-    let again = Marker { done: planned.done_for_next(), ..planned.clone() };
+    let planned = Marker { task: Task::Clone, was_empty: false, ..marker() };
+    let again = Marker { done: Some(Box::new(done.clone())), ..planned };
     assert_eq!(again.done_before(), Some(&done));
     assert_eq!(Marker { touched: true, ..again.clone() }.done_before(), None);
     again.write(&data).unwrap();

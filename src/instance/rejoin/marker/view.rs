@@ -223,6 +223,4 @@ fn write_clone(marker: &mut Marker, clone: &Cloning) {
 }
 
 #[cfg(test)]
-mod released;
-#[cfg(test)]
 mod tests;

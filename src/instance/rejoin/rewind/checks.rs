@@ -135,9 +135,6 @@ pub(super) fn refuse_break(rewind: &Rewind<'_>, control: &ControlData) -> Result
 }
 
 /// A rewind would copy pages that the source has encrypted with its own keys (Percona's `pg_tde`).
-///
-/// # Errors
-/// With the cure.
 pub(super) fn refuse_encrypted(data: &Path) -> Result<(), String> {
     let keys = data.join("pg_tde");
     if !names(&keys).iter().any(|name| name.ends_with("_keys")) {

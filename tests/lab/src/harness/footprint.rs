@@ -88,10 +88,7 @@ impl Lab {
                 ));
                 found.extend(restarts);
             }
-            // An earlier release repeats its warnings.
-            found.extend(
-                repeats.iter().filter(|_| self.upgrade.is_none()).map(|line| format!("{node} has logged {line}")),
-            );
+            found.extend(repeats.iter().map(|line| format!("{node} has logged {line}")));
         }
         if found.is_empty() { Ok(()) } else { Err(Error::Unexpected(found.join("\n        "))) }
     }

@@ -65,33 +65,18 @@ fn install(lab: &Lab, client: &Client, node: &str, deb: &Path) -> Verdict {
     if lab.server_of(node)? != server {
         return unexpected(format!("the installation has restarted the server on {node}"));
     }
-    let (released, _) = packages(lab)?;
-    assert_status_names_each_version(lab, deb == released)?;
+    assert_status_names_each_version(lab, node)?;
     client.wait_for_rows(50)
 }
 
-/// A node with the version under test shows which build each node runs. The earliest builds publish no version, so
-/// after a downgrade the one that was published last remains.
-fn assert_status_names_each_version(lab: &Lab, is_downgrade: bool) -> Verdict {
-    let mut versions = BTreeMap::new();
+fn assert_status_names_each_version(lab: &Lab, here: &str) -> Verdict {
+    let mut nodes = BTreeMap::<_, Vec<_>>::new();
     for node in lab.nodes() {
         let version = lab.run(&node, &["pgbaton", "--version"])?;
-        versions.insert(node, version.trim().trim_start_matches("pgbaton ").to_owned());
-    }
-    let Some((upgraded, current)) = versions.iter().find(|(_, version)| version.contains('+')) else {
-        return Ok(());
-    };
-    let mut nodes = BTreeMap::<_, Vec<&str>>::new();
-    for (node, version) in &versions {
-        let is_earliest = lab.type_in(node, "pgbaton status --help")?.code != 0;
-        if !is_earliest {
-            nodes.entry(version).or_default().push(node);
-        } else if is_downgrade {
-            nodes.entry(current).or_default().push(node);
-        }
+        nodes.entry(version.trim().trim_start_matches("pgbaton ").to_owned()).or_default().push(node);
     }
     let builds: Vec<_> = nodes.iter().map(|(version, nodes)| format!("{version} on {}", nodes.join(", "))).collect();
-    assert_says(&lab.type_in(upgraded, "pgbaton status")?.stdout, &[&format!("pgbaton {}", builds.join("; "))])
+    assert_says(&lab.type_in(here, "pgbaton status")?.stdout, &[&format!("pgbaton {}", builds.join("; "))])
 }
 
 /// The scores favour the standby that is behind, so only the ballots can lead to the right one.

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use pgbaton::types::Rejoin;
+use pgbaton::internals::types::Rejoin;
 use pgbaton_explore::engine::{Limit, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
 use pgbaton_explore::model::{Cluster, Settings};
@@ -38,7 +38,7 @@ fn main() -> ExitCode {
 fn set(settings: &mut Settings, limit: &mut Limit, word: &str) -> Result<(), String> {
     let unknown = || {
         format!(
-            "'{word}' is none of nodes= quorum= rows= faults= lapses= slips= stops= constraints= delays= sync= throttled= unlogged= clone= seconds=, with a number"
+            "'{word}' is none of nodes= quorum= rows= faults= lapses= slips= stops= constraints= delays= sync= throttled= unlogged= clone= preferred= seconds=, with a number"
         )
     };
     let (name, value) = word.split_once('=').ok_or_else(unknown)?;
@@ -57,6 +57,7 @@ fn set(settings: &mut Settings, limit: &mut Limit, word: &str) -> Result<(), Str
         "throttled" => settings.throttled = value != 0,
         "unlogged" => settings.unlogged = value != 0,
         "clone" => settings.rejoin = if value != 0 { Rejoin::Clone } else { Rejoin::Rewind },
+        "preferred" => settings.preferred = Some(value.min(3)),
         "seconds" => limit.time = Duration::from_secs(value.into()),
         _ => return Err(unknown()),
     }

@@ -1,6 +1,6 @@
 //! The cluster as a model: which settings it has, and all that may happen in it.
 
-use pgbaton::types::Rejoin;
+use pgbaton::internals::types::Rejoin;
 
 use crate::engine;
 use crate::rules::Rules;
@@ -24,6 +24,8 @@ pub struct Settings {
     pub unlogged: bool,
     /// The parameter.
     pub rejoin: Rejoin,
+    /// The node with a higher `failover_priority` than the others.
+    pub preferred: Option<u8>,
     /// How many rows are written.
     pub rows: u8,
     /// How many nodes lose power, instances crash and replications are cut, together.
@@ -56,6 +58,7 @@ impl Settings {
         throttled: false,
         unlogged: false,
         rejoin: Rejoin::Rewind,
+        preferred: None,
         rows: 2,
         faults: 2,
         lapses: 0,
@@ -83,7 +86,7 @@ impl Cluster {
     /// A cluster that obeys other ones.
     #[must_use]
     pub fn with(settings: Settings, rules: Rules) -> Cluster {
-        Cluster { settings, advisor: Advisor::new(rules, settings.rejoin) }
+        Cluster { settings, advisor: Advisor::new(rules, settings.rejoin, settings.preferred) }
     }
 
     /// Every node has an empty WAL's worth of data, the first is the primary, and all is well.

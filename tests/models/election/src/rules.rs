@@ -1,13 +1,13 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
-use pgbaton::policy::election::candidacy::{self, Objection, OnRecord};
-use pgbaton::policy::election::durable::Durable;
-use pgbaton::policy::election::resumption::{self, Obstacle};
-use pgbaton::policy::election::rules::{self as election, Grounds, Poll, Verdict};
-use pgbaton::policy::election::scores::{self, Plan, View};
-use pgbaton::policy::election::{disqualification, final_position, origin, round};
-use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
-use pgbaton::types::{NodeName, Rejoin, Role, Score, SystemId, Timeline};
+use pgbaton::internals::policy::election::candidacy::{self, Objection, OnRecord};
+use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::resumption::{self, Obstacle};
+use pgbaton::internals::policy::election::rules::{self as election, Grounds, Poll, Verdict};
+use pgbaton::internals::policy::election::scores::{self, Plan, View};
+use pgbaton::internals::policy::election::{disqualification, final_position, origin, round};
+use pgbaton::internals::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
+use pgbaton::internals::types::{NodeName, Priorities, Rejoin, Role, Score, Stretch, SystemId, Timeline};
 
 /// Among whom a promotion is decided, by who voted among whom.
 pub type Electorate = fn(&[(NodeName, Vec<NodeName>)]) -> Vec<NodeName>;
@@ -26,7 +26,7 @@ pub struct Rules {
     /// Gives the round wrong facts before its first step, so that the rule which would ask for them never applies.
     pub misleads: fn(&mut round::Facts),
     /// The scores that a primary gives.
-    pub plan: fn(&View<'_>) -> Plan,
+    pub plan: fn(&View<'_>, &Priorities) -> Plan,
     /// Whom a primary strikes off.
     pub disqualify: fn(&disqualification::View<'_>) -> disqualification::Plan,
     /// What on record speaks against a node.
@@ -43,7 +43,7 @@ pub struct Rules {
     /// on record speaks against it.
     pub stands_again: fn(Option<Score>, bool, bool) -> bool,
     /// How an instance stands to the primary.
-    pub standing: fn(&OwnWal, &Reference) -> Standing,
+    pub standing: fn(&OwnWal, &Reference, Option<Stretch>) -> Standing,
     /// How it is mended.
     pub remedy: fn(&Trouble, Rejoin) -> Remedy,
     /// The number of the next timeline, by the candidate's own and by the highest that is known to be used.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use pgbaton::policy::election::candidacy::{self, OnRecord};
-use pgbaton::policy::election::disqualification;
-use pgbaton::policy::election::final_position::{self, FinalPosition};
-use pgbaton::policy::election::resumption;
-use pgbaton::policy::election::rules::{self as election, Grounds, Poll, Verdict};
-use pgbaton::types::{NodeName, Role, Timeline, Vote};
+use pgbaton::internals::policy::election::candidacy::{self, OnRecord};
+use pgbaton::internals::policy::election::disqualification;
+use pgbaton::internals::policy::election::final_position::{self, FinalPosition};
+use pgbaton::internals::policy::election::resumption;
+use pgbaton::internals::policy::election::rules::{self as election, Grounds, Poll, Verdict};
+use pgbaton::internals::types::{NodeName, Role, Timeline, Vote};
 use pgbaton_explore::engine::{Limit, Violation, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
 use pgbaton_explore::model::{Cluster, Kinds, Settings};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use pgbaton::types::Rejoin;
+use pgbaton::internals::types::Rejoin;
 use pgbaton_explore::engine::{Limit, Report, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
 use pgbaton_explore::model::{Cluster, Kinds, Settings};
-use pgbaton_explore::state::Packed;
+use pgbaton_explore::state::{Level, Packed};
 
 const LIMIT: Limit = Limit { states: 20_000_000, time: Duration::from_secs(300) };
 
@@ -87,6 +87,18 @@ fn three_nodes_of_which_some_should_not_be_promoted() {
 #[test]
 fn three_nodes_that_are_cloned() {
     all_is_well("clones", Settings { rejoin: Rejoin::Clone, rows: 1, ..Settings::THREE });
+}
+
+/// Without a priority the second node ranks first among equals.
+#[test]
+fn three_nodes_of_which_the_last_has_a_higher_failover_priority() {
+    let cluster = all_is_well("priority", Settings { preferred: Some(2), ..Settings::THREE });
+    let start = cluster.at_full_strength();
+    let ranks_it_first = |cluster: &Cluster| {
+        let steps = cluster.all_steps(&start).into_iter();
+        steps.filter_map(|(_, next)| next.ok()).any(|next| next.node(2).score == Level::Rank0)
+    };
+    assert!(ranks_it_first(&cluster) && !ranks_it_first(&Cluster::new(Settings::THREE)));
 }
 
 #[test]

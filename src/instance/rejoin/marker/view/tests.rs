@@ -2,10 +2,6 @@ use std::collections::HashSet;
 use std::fs;
 use std::mem::discriminant;
 
-use proptest::prelude::*;
-use proptest::sample::Index;
-
-use super::released;
 use super::*;
 use crate::instance::files::layout::marker_path;
 use crate::policy::rejoin::attempt::{Facts, Progress};
@@ -63,10 +59,8 @@ fn as_written(marker: &Marker) -> Marker {
     Marker { version: Version::to_write(marker.replayed.is_some()), done, ..marker.clone() }
 }
 
-/// The first source, the same after another promotion, one that forked off later, and a foreign one.
-fn primaries() -> [Record; 4] {
-    ["7 srv2 1@0/0 2@0/500", "7 srv2 1@0/0 2@0/500 3@0/580", "7 srv3 1@0/0 3@0/600", "8 srv3 1@0/0"]
-        .map(|text| text.parse().unwrap())
+fn primary() -> Record {
+    "7 srv2 1@0/0 2@0/500".parse().unwrap()
 }
 
 fn to_follow(record: &Record) -> Primary {
@@ -102,130 +96,66 @@ fn requested(old: &Plan, is_empty: bool, primary: &Record, standby: Option<Strin
     if has_work { new.in_place_of(old) } else { new }
 }
 
-/// Everything that the agent may write next: as a release did from the marker, and as it does now from the plan.
-fn by_agent(marker: &Marker, primary: &Record) -> Vec<(Marker, Plan)> {
-    let plan = Plan::from(marker);
-    let mut next = Vec::new();
-    for (is_empty, standby) in [(false, Some("srv3.example".to_owned())), (true, None)] {
-        let old = released::requested(marker, is_empty, primary, standby.clone());
-        next.push((old, requested(&plan, is_empty, primary, standby)));
-    }
-    if marker.phase == Phase::Done || released::is_untouched(marker) {
-        for (task, trouble) in repairs() {
-            let new = repair(task, &trouble, primary).in_place_of(&plan);
-            let new = if plan.work.is_done() { new } else { new.retrying(&plan, primary) };
-            next.push((released::repair(task, &trouble, primary, Some(marker)), new));
-        }
-    } else if marker.phase != Phase::Waiting {
-        let resumed = |plan: Plan| plan.resumed(ALLOWANCE).with_primary(to_follow(primary));
-        next.push((released::resumed(marker.clone(), primary), resumed(plan.clone())));
-        if marker.task == Task::Rewind {
-            let old = released::resumed(released::clone_instead(marker.clone()), primary);
-            next.push((old, resumed(plan.clone().clone_instead())));
-        }
-        let refused = Marker { failures: marker.failures + 1, last_failure: Some("no".to_owned()), ..marker.clone() };
-        next.push((refused, plan.clone().refused("no")));
-    }
-    if (marker.task, marker.phase) == (Task::Rewind, Phase::Done) {
-        for replayed in [None, Some(("1@0/0 2@0/500".parse().unwrap(), Lsn(0x5A0)))] {
-            next.push((released::again(marker.clone(), replayed.clone()), plan.clone().reopened(replayed)));
-        }
-    }
-    if let Some(done) = plan.done_before() {
-        next.push((*marker.done.clone().unwrap(), done.clone()));
-    }
-    next
+/// A marker as 0.5.0 and earlier releases have stored it, with what they made of it. The samples have every state that
+/// their agents and workers could reach. Never change one.
+#[derive(serde::Deserialize)]
+struct Sample {
+    marker: serde_json::Value,
+    untouched: bool,
+    expects_rewound: bool,
+    progress: String,
+    state: String,
 }
 
-/// Every question that the agent asks of a marker.
-fn assert_same_decisions(marker: &Marker) {
-    let plan = Plan::from(marker);
-    let work = &plan.work;
-    assert_eq!(work.is_untouched(), released::is_untouched(marker), "{marker:#?}");
-    assert_eq!(work.expects_rewound_directory(), released::expects_rewound_directory(marker), "{marker:#?}");
-    assert_eq!(work.is_done(), marker.phase == Phase::Done, "{marker:#?}");
-    assert_eq!(work.is_rewind(), marker.task == Task::Rewind, "{marker:#?}");
-    assert_eq!(work.is_requested(), marker.requested, "{marker:#?}");
-    assert_eq!(work.is_to_catch_up(), marker.spare, "{marker:#?}");
-    assert_eq!(work.is_clone_before_copy(), (marker.task, marker.phase) == (Task::Clone, Phase::Planned));
-    assert_eq!(plan.done_before().is_some(), marker.done.is_some() && released::is_untouched(marker), "{marker:#?}");
-    let lacks_own_wal = marker.hopeless.as_ref().is_some_and(|why| why.starts_with("its WAL since the last common"));
-    assert_eq!(matches!(plan.failures.hopeless, Some(Hopeless::LacksOwnWal { .. })), lacks_own_wal);
-    let condition = condition_of(&plan);
-    assert_eq!((condition.words, condition.degraded), (released::state(marker), Some(released::reason(marker))));
-    // The rest is asked only of an interrupted rejoin.
-    if matches!(marker.phase, Phase::Waiting | Phase::Done) {
-        return;
-    }
-    assert_eq!(work.expects_empty_directory(), marker.apart, "{marker:#?}");
-    for primary in primaries().iter().map(Some).chain([None]) {
-        let facts = Facts::of(&plan, Progress::of(work), primary, Rejoin::Rewind, || None);
-        assert_eq!(facts, released::attempt_facts(marker, primary, Rejoin::Rewind), "{marker:#?}");
-    }
+fn samples() -> impl Iterator<Item = (Marker, Sample)> {
+    include_str!("../../../../../tests/fixtures/rejoin-markers.jsonl").lines().map(|line| {
+        let sample: Sample = serde_json::from_str(line).unwrap();
+        (read(&sample.marker.to_string()), sample)
+    })
 }
 
-fn first_markers() -> Vec<Marker> {
-    let primary = &primaries()[0];
-    let mut all = vec![released::new(Task::Clone, &Trouble::Empty)];
-    for (task, trouble) in repairs() {
-        let marker = released::repair(task, &trouble, primary, None);
-        assert_eq!(Marker::from(&repair(task, &trouble, primary)), marker);
-        all.push(marker);
-    }
-    all
-}
-
-/// Checks that a marker opens whole, and is decided and continued as before. Returns what the agent may write next.
-fn check(marker: &Marker, primary: &Record) -> Vec<Marker> {
-    assert_eq!(Marker::from(&Plan::from(marker)), as_written(marker));
-    assert_same_decisions(marker);
-    let mut next = Vec::new();
-    for (old, new) in by_agent(marker, primary) {
-        assert_eq!(Marker::from(&new), as_written(&old), "after {marker:#?}");
-        next.push(old);
-    }
-    next
-}
-
-/// Follows every step of agent and worker, until no new combination of task, phase and flags turns up.
 #[test]
-fn every_state_that_a_release_can_reach_is_treated_as_before() {
-    let primary = &primaries()[0];
-    let mut open = [first_markers(), all_of_first_release()].concat();
-    let (mut seen, mut steps) = (HashSet::new(), HashSet::new());
-    while let Some(m) = open.pop() {
-        let flags = [m.requested, m.was_empty, m.apart, m.whole, m.touched, m.spare, m.crowded, m.staging.is_empty()];
-        let has = [m.kept.is_some(), m.identity.is_some(), m.replayed.is_some(), m.done.is_some()];
-        if !seen.insert((discriminant(&m.task), discriminant(&m.phase), flags, has)) {
-            continue;
+fn every_stored_marker_opens_whole_and_means_what_it_did() {
+    let mut steps = HashSet::new();
+    for (marker, sample) in samples() {
+        let plan = Plan::from(&marker);
+        assert_eq!(serde_json::to_value(Marker::from(&plan)).unwrap(), sample.marker);
+        assert_eq!(plan.work.is_untouched(), sample.untouched, "{marker:#?}");
+        assert_eq!(plan.work.expects_rewound_directory(), sample.expects_rewound, "{marker:#?}");
+        assert_eq!(plan.work.is_done(), marker.phase == Phase::Done, "{marker:#?}");
+        assert_eq!(condition_of(&plan).state.to_string(), sample.state, "{marker:#?}");
+        // Only an interrupted rejoin is asked how far it has got.
+        if !matches!(marker.phase, Phase::Waiting | Phase::Done) {
+            assert_eq!(format!("{:?}", Progress::of(&plan.work)), sample.progress, "{marker:#?}");
         }
-        steps.insert(match Plan::from(&m).work {
+        steps.insert(match plan.work {
             Work::AwaitPrimary => (None, None),
             Work::Rewind(rewind) => (Some(discriminant(&rewind.step)), None),
             Work::Clone(clone) => (None, Some(discriminant(&clone.step))),
         });
-        open.extend(check(&m, primary));
-        open.extend(released::by_worker(&m));
     }
     assert_eq!(steps.len(), 12, "the wait, six steps of a rewind and five of a clone all occur");
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..crate::types::seeded() })]
-
-    /// Agent and worker take turns at random while the primary changes, so that failures and findings pile up.
-    #[test]
-    fn any_course_of_a_rejoin_is_treated_as_before(
-        first: Index,
-        steps in proptest::collection::vec((any::<Index>(), any::<Index>(), 0..4u8), 40),
-    ) {
-        let mut marker = first.get(&[first_markers(), all_of_first_release()].concat()).clone();
-        for (step, primary, turn) in steps {
-            let by_agent = check(&marker, primary.get(&primaries()));
-            let by_worker = released::by_worker(&marker);
-            // The worker has most turns, or the later steps would seldom be reached.
-            let next = if turn > 0 && !by_worker.is_empty() { by_worker } else { by_agent };
-            marker = step.get(&next).clone();
+/// Whatever the agent plans next: the first kept directory is remembered, and half a directory never passes for whole.
+#[test]
+fn a_stored_rejoin_goes_on_without_forgetting_what_it_has_changed() {
+    let primary = &primary();
+    for marker in samples().map(|(marker, _)| marker).chain(all_of_first_release()) {
+        let plan = Plan::from(&marker);
+        let is_half_made = !plan.work.is_done() && !plan.work.is_untouched() && plan.work != Work::AwaitPrimary;
+        let mut next = vec![requested(&plan, false, primary, None)];
+        if is_half_made {
+            next.push(plan.clone().resumed(ALLOWANCE).with_primary(to_follow(primary)));
+            next.push(plan.clone().refused("no"));
+        } else if plan.work != Work::AwaitPrimary {
+            next.extend(repairs().map(|(task, trouble)| repair(task, &trouble, primary).in_place_of(&plan)));
+        }
+        for next in next {
+            let stored = Marker::from(&next);
+            assert_eq!(Plan::from(&stored), next, "after {marker:#?}");
+            assert_eq!(stored.first_kept(), marker.first_kept(), "after {marker:#?}");
+            assert!(!is_half_made || !stored.is_untouched(), "after {marker:#?}");
         }
     }
 }
@@ -240,7 +170,11 @@ fn fields_that_contradict_each_other_never_make_a_directory_whole() {
                 let kept = has_kept.then(|| "/k".into());
                 let marker = Marker { task, phase, touched, was_empty, apart, whole, kept, ..Marker::blank() };
                 let work = Plan::from(&marker).work;
-                assert_eq!(work.is_untouched(), released::is_untouched(&marker), "{marker:#?}");
+                let is_before_changes = match task {
+                    Task::Rewind => matches!(phase, Phase::Planned | Phase::Saved),
+                    Task::Clone => phase == Phase::Planned && !has_kept && !was_empty,
+                };
+                assert_eq!(work.is_untouched(), is_before_changes && !touched, "{marker:#?}");
                 assert_eq!(work.is_done(), phase == Phase::Done, "{marker:#?}");
                 assert_eq!(Plan::from(&Marker::from(&Plan::from(&marker))).work, work, "{marker:#?}");
             }
@@ -255,7 +189,6 @@ fn the_first_release_may_have_changed_any_directory_but_that_of_a_planned_rewind
     assert_eq!(untouched, [&all[0]]);
     let waiting = of_first_release("Clone", "Waiting", r#""kept":null,"outside":"","filled":"","percent":null"#);
     assert_eq!(Plan::from(&waiting).work, Work::AwaitPrimary);
-    assert_same_decisions(&waiting);
 }
 
 /// A clone on request, in the place of a rewind that was in vain: the state with the most fields in use.
@@ -322,7 +255,6 @@ fn a_replay_position_that_cannot_be_read_is_kept_and_makes_every_source_unfit() 
     let marker = Marker { replayed: Some("later".to_owned()), ..all_of_first_release().swap_remove(1) };
     let marker = Marker { own: Some("1@0/0".to_owned()), fork: Some("0/500".to_owned()), ..marker };
     assert_eq!(Marker::from(&Plan::from(&marker)), as_written(&marker));
-    assert_same_decisions(&marker);
-    let facts = Facts::of(&Plan::from(&marker), Progress::HalfRewound, Some(&primaries()[0]), Rejoin::Rewind, || None);
+    let facts = Facts::of(&Plan::from(&marker), Progress::HalfRewound, Some(&primary()), Rejoin::Rewind, || None);
     assert!(matches!(facts.source, crate::policy::rejoin::attempt::Source::Unfit(_)), "{facts:?}");
 }

@@ -286,12 +286,8 @@ pub(crate) fn one_of_two(lab: &Lab) -> Verdict {
 /// Only the command's node has this version. The drained one has the primary.
 pub(crate) fn a_released_node(lab: &Lab) -> Verdict {
     let [old, other, here] = &lab.cast()?;
-    let knows_drains = lab.type_in(old, "pgbaton node drain --help")?.code == 0;
     package::install(here, packages(lab)?.1)?;
-    let told = drain(lab, here, old)?;
-    if !knows_drains {
-        assert_says(&told, &["passes the health checks until its server stops"])?;
-    }
+    drain(lab, here, old)?;
     assert_is_stopped(lab, old)?;
     assert_says(&lab.expect(other, "pgbaton status", &[1])?, &[&format!("! {old} is")])?;
     bring_back(lab, here, old)?;

@@ -120,13 +120,9 @@ pub(crate) fn scheduled(lab: &Lab) -> Verdict {
 pub(crate) fn beside_released_nodes(lab: &Lab) -> Verdict {
     let [_, new, here] = lab.cast()?;
     let poolers = lab.pgbouncers(&here, [""])?;
-    let knows_pgbouncer = lab.run(&new, &["pgbaton", "ocf", "meta-data"])?.contains(r#"<parameter name="pgbouncer""#);
     package::install(&here, packages(lab)?.1)?;
     under_pgbench(lab, &poolers, || {
         let told = lab.expect(&here, &format!("pgbaton switchover --to {new} --yes"), &[0])?;
-        if !knows_pgbouncer {
-            assert_says(&told, &["has not begun it"])?;
-        }
         assert_says(&told, &["resumed PgBouncer"])
     })?;
     lab.assert_no_failures()

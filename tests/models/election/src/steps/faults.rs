@@ -1,6 +1,6 @@
 //! What breaks, and what comes back.
 
-use pgbaton::types::Role;
+use pgbaton::internals::types::Role;
 
 use super::{Found, Step};
 use crate::model::Cluster;

@@ -1,7 +1,7 @@
 //! What Pacemaker does: it starts what is down, and plans promotions by the scores.
 
-use pgbaton::policy::election::candidacy::Objection;
-use pgbaton::types::Role;
+use pgbaton::internals::policy::election::candidacy::Objection;
+use pgbaton::internals::types::Role;
 
 use super::faults::stopped;
 use super::traffic::hand_over;

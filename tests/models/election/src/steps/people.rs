@@ -1,6 +1,6 @@
 //! What persons do: what nobody needs, what takes that back, and what the manual leaves to them.
 
-use pgbaton::types::Role;
+use pgbaton::internals::types::Role;
 
 use super::election::forget;
 use super::faults::{stopped, with};

@@ -1,6 +1,6 @@
 //! Instances that come back: started, rewound, cloned.
 
-use pgbaton::types::Role;
+use pgbaton::internals::types::Role;
 
 use super::faults::stopped;
 use super::pacemaker::announce;

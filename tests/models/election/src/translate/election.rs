@@ -2,19 +2,19 @@
 
 use std::convert::Infallible;
 
-use pgbaton::policy::election::ballots::{Ballots, vote_of};
-use pgbaton::policy::election::candidacy::OnRecord;
-use pgbaton::policy::election::catch_up::refuse_stale_votes;
-use pgbaton::policy::election::confirmation;
-use pgbaton::policy::election::count::{Questions, Round, verdict_by};
-use pgbaton::policy::election::durable::Durable;
-use pgbaton::policy::election::final_position::last_before;
-use pgbaton::policy::election::patience::times_picked;
-use pgbaton::policy::election::resumption;
-use pgbaton::policy::election::round::{self, Decision, Facts, Notification, Pick, Step, Tally};
-use pgbaton::policy::election::rules::Verdict;
-use pgbaton::policy::follow::FIRST_RELOADABLE_VERSION;
-use pgbaton::types::{Ballot, NodeName, Reach, Record, SystemId, Timeline, Vote};
+use pgbaton::internals::policy::election::ballots::{Ballots, vote_of};
+use pgbaton::internals::policy::election::candidacy::OnRecord;
+use pgbaton::internals::policy::election::catch_up::refuse_stale_votes;
+use pgbaton::internals::policy::election::confirmation;
+use pgbaton::internals::policy::election::count::{Questions, Round, verdict_by};
+use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::final_position::last_before;
+use pgbaton::internals::policy::election::patience::times_picked;
+use pgbaton::internals::policy::election::resumption;
+use pgbaton::internals::policy::election::round::{self, Decision, Facts, Notification, Pick, Step, Tally};
+use pgbaton::internals::policy::election::rules::Verdict;
+use pgbaton::internals::policy::follow::FIRST_RELOADABLE_VERSION;
+use pgbaton::internals::types::{Ballot, NodeName, Reach, Record, SystemId, Timeline, Vote};
 
 use super::{Advisor, Changes, Key, history, level_of, position, put_history, remembered, score_of};
 use crate::state::{Level, Mark, Node, Paper, Plan, State, Undecided};

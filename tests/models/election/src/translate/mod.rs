@@ -7,13 +7,15 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use pgbaton::policy::election::candidacy::{CAME_BACK_ALONE, Disqualification, Objection, OnRecord};
-use pgbaton::policy::election::disqualification;
-use pgbaton::policy::election::final_position::{Facts, FinalPosition};
-use pgbaton::policy::election::rules::Verdict;
-use pgbaton::policy::election::scores::{Connected, GRACE, View};
-use pgbaton::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
-use pgbaton::types::{History, Lsn, NodeName, Position, Rejoin, Role, Score, SenderState, SystemId, Timeline};
+use pgbaton::internals::policy::election::candidacy::{CAME_BACK_ALONE, Disqualification, Objection, OnRecord};
+use pgbaton::internals::policy::election::disqualification;
+use pgbaton::internals::policy::election::final_position::{Facts, FinalPosition};
+use pgbaton::internals::policy::election::rules::Verdict;
+use pgbaton::internals::policy::election::scores::{Connected, GRACE, View};
+use pgbaton::internals::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
+use pgbaton::internals::types::{
+    History, Lsn, NodeName, Position, Priorities, Rejoin, Role, Score, SenderState, SystemId, Timeline,
+};
 
 use self::election::{Confirmation, Outcome};
 use crate::rules::Rules;
@@ -81,6 +83,7 @@ fn remembered<V: Clone>(memory: &Memory<V>, key: Key, tell: impl FnOnce() -> V) 
 pub struct Advisor {
     rules: Rules,
     rejoin: Rejoin,
+    priorities: Priorities,
     names: [NodeName; NODES],
     verdicts: Memory<Verdict>,
     outcomes: Memory<Outcome>,
@@ -95,12 +98,14 @@ pub struct Advisor {
 }
 
 impl Advisor {
-    /// An advisor with these rules.
+    /// An advisor with these rules. `preferred` has the highest `failover_priority`.
     #[must_use]
-    pub fn new(rules: Rules, rejoin: Rejoin) -> Advisor {
+    pub fn new(rules: Rules, rejoin: Rejoin, preferred: Option<u8>) -> Advisor {
+        let preferred = preferred.map(|node| name(node.into()));
         Advisor {
             rules,
             rejoin,
+            priorities: Priorities::default().preferring(preferred.iter()),
             names: std::array::from_fn(name),
             verdicts: Memory::default(),
             outcomes: Memory::default(),
@@ -239,15 +244,18 @@ impl Advisor {
         let new = strikes.disqualify.iter().map(|(node, _)| node);
         let barred: BTreeSet<_> =
             disqualified.iter().chain(new).filter(|node| !strikes.reinstate.contains(node)).cloned().collect();
-        let plan = (self.rules.plan)(&View {
-            own: &own,
-            end,
-            connected: &receivers,
-            scores: &scores,
-            missing_for: &missing_for,
-            maxlag: None,
-            barred: &barred,
-        });
+        let plan = (self.rules.plan)(
+            &View {
+                own: &own,
+                end,
+                connected: &receivers,
+                scores: &scores,
+                missing_for: &missing_for,
+                maxlag: None,
+                barred: &barred,
+            },
+            &self.priorities,
+        );
         Judgement {
             changes: self.changes(plan.changes),
             away: self.bits(&strikes.away),
@@ -346,7 +354,7 @@ impl Advisor {
         let system = SystemId(1);
         let own = OwnWal { system, history: history(wal, own), end: Some(end(wal, own)) };
         let reference = Reference { system, history: history(wal, theirs) };
-        let trouble = match (self.rules.standing)(&own, &reference) {
+        let trouble = match (self.rules.standing)(&own, &reference, None) {
             Standing::CanFollow | Standing::NeedsEnd => return Return::Follows,
             Standing::Diverged(divergence) => Trouble::Diverged(divergence, Ok(())),
             Standing::Foreign { ours, theirs } => Trouble::Foreign { ours, theirs },

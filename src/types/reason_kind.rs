@@ -1,13 +1,15 @@
 //! The kind of a reason that a node gives in words: for a failed action, or for a clone that keeps failing.
 //!
 //! Commands on other nodes choose their advice by the kind. The node publishes it as a word beside the sentence.
-//! Nodes with 0.4.0 or earlier know no such word, so the phrases in `compat/older_nodes.rs` stay as they are.
 
 use std::fmt;
 
+/// How the operating system tells of a full volume.
+pub const NO_SPACE: &str = "No space left";
+
 /// Why an instance does not start, is not promoted, or is being cloned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReasonKind {
+pub enum ReasonKind {
     VolumeFull,
     /// The CIB is from before the upgrade to this major version.
     OldPaths(u32),
@@ -38,7 +40,7 @@ impl ReasonKind {
     ];
 
     /// A word of a later release is [`ReasonKind::Other`].
-    pub(crate) fn parse(word: &str) -> Self {
+    pub fn parse(word: &str) -> Self {
         if let Some(version) = word.strip_prefix("old-paths-") {
             return version.parse().map_or(Self::Other, Self::OldPaths);
         }
@@ -47,12 +49,12 @@ impl ReasonKind {
 
     /// Any write may fail for lack of space, the server's too, so only the operating system's words tell of that. It
     /// outranks the published kind, because a clone would fail on a full volume too.
-    pub(crate) fn of_failed_write(reason: &str) -> Option<Self> {
-        reason.contains("No space left").then_some(Self::VolumeFull)
+    pub fn of_failed_write(reason: &str) -> Option<Self> {
+        reason.contains(NO_SPACE).then_some(Self::VolumeFull)
     }
 
     /// Whether the node needs a new copy.
-    pub(crate) fn is_cured_by_clone(self) -> bool {
+    pub fn is_cured_by_clone(self) -> bool {
         match self {
             Self::Diverged | Self::TooFarBehind | Self::Incomplete => true,
             Self::VolumeFull | Self::OldPaths(_) | Self::UnfinishedUpgrade | Self::UnfinishedRestore | Self::Other => {
@@ -73,9 +75,9 @@ impl fmt::Display for ReasonKind {
 
 /// A reason with its kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reason {
-    pub(crate) kind: ReasonKind,
-    pub(crate) text: String,
+pub struct Reason {
+    pub kind: ReasonKind,
+    pub text: String,
 }
 
 impl From<String> for Reason {

@@ -2,13 +2,23 @@
 
 use std::fmt;
 
-use crate::types::{for_xml, is_true};
+use roxmltree::Document;
 
-/// This node's copy of the configuration. A child of the daemon writes it after a change was confirmed.
-pub const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
+use super::text::{for_xml, is_true};
 
 /// How deeply elements may be nested, as in libxml2.
 const DEEPEST: usize = 256;
+
+/// For a reader that keeps nothing. The depth is checked first, because the parser recurses.
+pub fn xml_document(text: &str) -> Result<Document<'_>, String> {
+    let deeper = |depth: usize, tag: &str| match tag.bytes().next() {
+        Some(b'/') => Some(depth.saturating_sub(1)),
+        Some(b'!' | b'?') => Some(depth),
+        _ => Some(depth + usize::from(!tag.trim_end().ends_with("/>"))).filter(|depth| *depth <= DEEPEST),
+    };
+    text.split('<').skip(1).try_fold(0, deeper).ok_or(format!("elements are nested more than {DEEPEST} deep"))?;
+    Document::parse(text.trim_start()).map_err(|error| error.to_string())
+}
 
 /// An element with everything below it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,21 +32,13 @@ pub struct Element {
 
 impl Element {
     /// The root of a document; `None` if the text is no XML.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::read(text).ok()
     }
 
-    /// The depth is checked first, because the parser recurses.
-    pub(super) fn read(text: &str) -> Result<Self, String> {
-        let deeper = |depth: usize, tag: &str| match tag.bytes().next() {
-            Some(b'/') => Some(depth.saturating_sub(1)),
-            Some(b'!' | b'?') => Some(depth),
-            _ => Some(depth + usize::from(!tag.trim_end().ends_with("/>"))).filter(|depth| *depth <= DEEPEST),
-        };
-        text.split('<').skip(1).try_fold(0, deeper).ok_or(format!("elements are nested more than {DEEPEST} deep"))?;
-        let document = roxmltree::Document::parse(text.trim_start()).map_err(|error| error.to_string())?;
-        Ok(Self::copy_of(document.root_element()))
+    /// The root of a document, or what is wrong with it.
+    pub fn read(text: &str) -> Result<Self, String> {
+        Ok(Self::copy_of(xml_document(text)?.root_element()))
     }
 
     fn copy_of(node: roxmltree::Node<'_, '_>) -> Self {
@@ -48,33 +50,33 @@ impl Element {
     }
 
     /// An element without children.
-    #[must_use]
     pub fn new(tag: &str, attributes: &[(&str, &str)]) -> Self {
         let attributes = attributes.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
         Element { tag: tag.to_owned(), attributes, children: Vec::new() }
     }
 
-    /// The same with one more child.
-    #[must_use]
+    /// Adds a child.
     pub fn with(mut self, child: Element) -> Self {
         self.children.push(child);
         self
     }
 
+    pub fn with_all(mut self, children: impl IntoIterator<Item = Element>) -> Self {
+        self.children.extend(children);
+        self
+    }
+
     /// The value of an attribute; empty if it is missing.
-    #[must_use]
     pub fn get(&self, name: &str) -> &str {
         self.attributes.iter().find(|(found, _)| found == name).map_or("", |(_, value)| value)
     }
 
     /// All attributes, by name and value.
-    #[must_use]
     pub fn attributes(&self) -> &[(String, String)] {
         &self.attributes
     }
 
     /// Whether an attribute is true.
-    #[must_use]
     pub fn says(&self, name: &str) -> bool {
         is_true(self.get(name))
     }
@@ -86,7 +88,6 @@ impl Element {
     }
 
     /// The elements at a path like `configuration/nodes/node` below this one.
-    #[must_use]
     pub fn at(&self, path: &str) -> Vec<&Element> {
         path.split('/').fold(vec![self], |found, tag| {
             found.into_iter().flat_map(|parent| &parent.children).filter(|child| child.tag == tag).collect()
@@ -94,7 +95,6 @@ impl Element {
     }
 
     /// The elements with this tag at any depth, in the document's order.
-    #[must_use]
     pub fn all(&self, tag: &str) -> Vec<&Element> {
         let mut found = if self.tag == tag { vec![self] } else { Vec::new() };
         self.children.iter().for_each(|child| found.append(&mut child.all(tag)));
@@ -108,18 +108,27 @@ impl Element {
     }
 }
 
+/// On one line. With `{:#}` each element has a line of its own, and is indented.
 impl fmt::Display for Element {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "<{}", self.tag)?;
-        for (name, value) in &self.attributes {
-            // A parser turns these into blanks, and Pacemaker would see a changed parameter.
-            let value = for_xml(value).replace('\n', "&#10;").replace('\r', "&#13;").replace('\t', "&#9;");
-            write!(f, " {name}=\"{value}\"")?;
-        }
-        f.write_str(">")?;
-        self.children.iter().try_for_each(|child| child.fmt(f))?;
-        write!(f, "</{}>", self.tag)
+        write_element(f, self, 0)
     }
+}
+
+fn write_element(f: &mut fmt::Formatter<'_>, element: &Element, depth: usize) -> fmt::Result {
+    let (indent, end) = if f.alternate() { (depth, "\n") } else { (0, "") };
+    write!(f, "{:indent$}<{}", "", element.tag)?;
+    for (name, value) in &element.attributes {
+        // A parser turns these into blanks, and Pacemaker would see a changed parameter.
+        let value = for_xml(value).replace('\n', "&#10;").replace('\r', "&#13;").replace('\t', "&#9;");
+        write!(f, " {name}=\"{value}\"")?;
+    }
+    if element.children.is_empty() {
+        return write!(f, "/>{end}");
+    }
+    write!(f, ">{end}")?;
+    element.children.iter().try_for_each(|child| write_element(f, child, depth + 1))?;
+    write!(f, "{:indent$}</{}>{end}", "", element.tag)
 }
 
 #[cfg(test)]
@@ -130,6 +139,7 @@ mod tests {
     fn what_is_written_is_read_the_same() {
         let tree = Element::new("a", &[]).with(Element::new("b", &[("v", "<\"&\n\t'>")]).with(Element::new("b", &[])));
         assert_eq!(Element::parse(&tree.to_string()).as_ref(), Some(&tree));
+        assert_eq!(Element::parse(&format!("{tree:#}")).as_ref(), Some(&tree));
         assert_eq!([tree.at("b").len(), tree.at("b/b").len(), tree.all("b").len(), tree.at("c").len()], [1, 1, 2, 0]);
     }
 
