@@ -85,7 +85,7 @@ fn clutter(plan: &Plan, node: &str) -> Result<()> {
     check_on(node, &["bash", "-c", script, "clutter", &plan.pgdata().display().to_string(), node]).map(drop)
 }
 
-/// Removes the clutter that a released agent cannot rewind.
+/// Removes the clutter that Patroni cannot rewind.
 pub(crate) fn tidy(plan: &Plan) -> Result<()> {
     let data = plan.pgdata().display().to_string();
     let remove = ["env", "-C", &data, "rm", "-rf", "server.key", "conf.old", "postgresql.conf.orig", "hostname"];

@@ -202,9 +202,6 @@ fn prepare(scenario: &Scenario, wish: &Wish, released: Option<&Path>, left: Left
         },
     };
     lab.upgrade = upgrade;
-    if scenario.upgrades {
-        instances::tidy(&lab.plan)?;
-    }
     lab.flush_disks();
     lab.skip_earlier_incidents();
     Ok(lab)

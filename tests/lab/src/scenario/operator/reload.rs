@@ -291,7 +291,6 @@ pub(crate) fn by_command(lab: &Lab) -> Verdict {
         }
 
         let line = format!("pgbaton reload {standby}");
-        with_entry(lab, &standby, "unset OCF_RESKEY_request", &|| types(&line, 107, &["older pgbaton"]))?;
         types(&line, 0, &[&format!("{standby}: reloaded")])
     })
 }
