@@ -25,7 +25,7 @@ pub mod ocf {
     pub use crate::ocf::{ADVISED, Advised, CLONE_ATTRIBUTES, DESCRIPTION};
 }
 pub mod operator {
-    pub use crate::operator::whole_command_line;
+    pub use crate::operator::parser;
 }
 pub mod parameters {
     pub use crate::parameters::{Entry, Parameters, TABLE, Unset};

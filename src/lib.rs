@@ -17,10 +17,9 @@ mod survey;
 mod sys;
 mod types;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 
 use crate::ocf::{Environment, report};
-use crate::operator::Invocation;
 use crate::types::Failure;
 
 /// The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for administrators.
@@ -36,27 +35,26 @@ pub fn main() {
 /// The OCF side is parsed by hand: an unknown action must exit 3, and clap's usage errors exit 2, which
 /// Pacemaker reads as "wrong arguments".
 fn exit_code() -> i32 {
-    let mut arguments = std::env::args_os().skip(1);
-    let first = arguments.next().unwrap_or_default();
-    if let Some(worker) = Worker::named(&first, &mut arguments) {
+    let words: Vec<_> = std::env::args_os().skip(1).collect();
+    if let Some(worker) = Worker::named(&words) {
         return worker.run();
     }
-    let asks_for_help = std::env::args_os().nth(2).is_some_and(|word| word == "--help" || word == "-h");
-    if first == "ocf" && !asks_for_help {
+    let asks_for_help = words.get(1).is_some_and(|word| word == "--help" || word == "-h");
+    if words.first().is_some_and(|first| first == "ocf") && !asks_for_help {
+        let (debug, rest): (Vec<_>, Vec<_>) = words[1..].iter().partition(|word| *word == "--debug");
+        if !debug.is_empty() {
+            sys::ask_for_debug_log();
+        }
         // As the interpreter of the entry in `resource.d` it gets that file's path first (execve(2)).
-        let mut arguments = arguments.peekable();
-        arguments.next_if(|word| word.as_encoded_bytes().contains(&b'/'));
-        let word = arguments.next().unwrap_or_default();
-        return ocf(&word.to_string_lossy());
+        let mut rest = rest.into_iter().peekable();
+        rest.next_if(|word| word.as_encoded_bytes().contains(&b'/'));
+        return ocf(&rest.next().map(|word| word.to_string_lossy()).unwrap_or_default());
     }
-    match Invocation::parse() {
-        Ok(invocation) => invocation.run(ocf, |ticket| Worker::Rejoin { ticket }.run()),
-        Err(exit) => exit as i32,
-    }
+    operator::run(words, ocf, |ticket| Worker::Rejoin { ticket }.run())
 }
 
 /// Every process that pgbaton starts for work that outlasts an action or a command.
-enum Worker {
+enum Worker<'a> {
     /// Rewinds or clones the instance, or archives its WAL, as the instance's system user.
     Rejoin { ticket: u64 },
     /// Has a standby connect to the primary of a new timeline.
@@ -64,22 +62,22 @@ enum Worker {
     /// Wakes the clients of the last primary.
     WakeClients,
     /// Resumes or reconnects PgBouncer, or runs the checkpoint before its pause.
-    Pgbouncer,
+    Pgbouncer(&'a [OsString]),
     /// Takes a standby's step of a major upgrade.
-    UpgradeNode,
+    UpgradeNode(&'a [OsString]),
 }
 
-impl Worker {
-    /// The worker that the `first` argument names. `rejoin` is left to the parser, which has it as a hidden command.
-    fn named(first: &OsStr, rest: &mut impl Iterator<Item = OsString>) -> Option<Worker> {
+impl<'a> Worker<'a> {
+    /// The worker that the first argument names. `rejoin` is left to the parser, which has it as a hidden command.
+    fn named(words: &'a [OsString]) -> Option<Self> {
         let is_from_agent = || std::env::var_os("OCF_RESOURCE_INSTANCE").is_some();
-        match first.to_str()? {
-            "reconnect" if is_from_agent() => {
-                Some(Worker::Reconnect { timeline: rest.next().unwrap_or_default().to_string_lossy().into_owned() })
-            }
+        match words.first()?.to_str()? {
+            "reconnect" if is_from_agent() => Some(Worker::Reconnect {
+                timeline: words.get(1).cloned().unwrap_or_default().to_string_lossy().into_owned(),
+            }),
             "wake-clients" if is_from_agent() => Some(Worker::WakeClients),
-            "pgbouncer" => Some(Worker::Pgbouncer),
-            "upgrade-node" => Some(Worker::UpgradeNode),
+            "pgbouncer" => Some(Worker::Pgbouncer(words)),
+            "upgrade-node" => Some(Worker::UpgradeNode(words)),
             _ => None,
         }
     }
@@ -97,8 +95,8 @@ impl Worker {
             }
             Worker::Reconnect { timeline } => agent::reconnect(&environment, &timeline),
             Worker::WakeClients => agent::wake_clients(&environment),
-            Worker::Pgbouncer => return operator::pgbouncer_worker() as i32,
-            Worker::UpgradeNode => return operator::upgrade_worker() as i32,
+            Worker::Pgbouncer(words) => return operator::pgbouncer_worker(words) as i32,
+            Worker::UpgradeNode(words) => return operator::upgrade_worker(words) as i32,
         }
         sys::flush_log();
         code

@@ -56,6 +56,11 @@ impl Answer {
         self.0.iter().filter(|(name, _)| name == column).map(|(_, value)| value.as_str()).collect()
     }
 
+    /// The rows of an answer to one statement, whose `first` column has this name.
+    pub fn rows(&self, first: &str) -> Vec<Answer> {
+        self.0.chunk_by(|_, (name, _)| name != first).map(|row| Answer(row.to_vec())).collect()
+    }
+
     /// The first value of a column.
     pub fn text(&self, column: &str) -> Option<&str> {
         self.all(column).first().copied()

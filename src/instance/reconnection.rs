@@ -13,7 +13,7 @@ use super::process::{processes, progress};
 use super::server::{connect, temporary_upstream, upstream};
 use super::{Instance, Session, SqlError};
 use crate::policy::lifecycle::monitor::STANDSTILL;
-use crate::policy::reconnection::{Seen, Step, next, only_address};
+use crate::policy::reconnection::{Attempts, Seen, Step, next, only_address};
 use crate::policy::wal_end::is_wait_for_wal;
 use crate::sys::{Deadline, Pace};
 use crate::types::Timeline;
@@ -51,7 +51,8 @@ pub fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
         if seen.streams.is_some() {
             login = attempted.take().map_or(login, |attempted| login.max(attempted.elapsed()));
         }
-        let step = next(seen, new, attempts, changed.elapsed(), login, || !receivers(instance).is_empty());
+        let so_far = Attempts { count: attempts, idle: changed.elapsed(), login };
+        let step = next(seen, new, so_far, || !receivers(instance).is_empty());
         log::debug!("verdict on reconnecting: {step:?}, from {seen:?}, timeline {new:?}, {attempts} attempts");
         match step {
             Step::Done => {

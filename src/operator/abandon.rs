@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::course::{self, Reach, Repeated};
 use super::error::{Exit, Outcome};
-use super::options::Options;
-use super::output::{Output, Tone};
+use super::invocation::Invocation;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
+use super::output::Tone;
+use super::turn::Reach;
 use crate::instance::Instance;
 use crate::ocf::{Environment, Request};
 use crate::sys::{Deadline, Owner};
@@ -25,10 +27,10 @@ pub struct Arguments {
 }
 
 /// It is run as root or as the instance's system user.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take_within(Reach::Nothing, options, Repeated::IsDone, || {
-        course::begin_unasked()?;
-        let (out, outcome) = (Output::new(options), abandon(&arguments.data)?);
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run_within(Reach::Nothing, invocation, Repeated::IsDone, || {
+        invocation.begin_unasked()?;
+        let (out, outcome) = (invocation.out, abandon(&arguments.data)?);
         out.print(Tone::Plain, &outcome);
         out.json("abandon", json!({"outcome": outcome}));
         Ok(Exit::Done)

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use super::context::{Context, judge_all, named};
+use super::context::{Context, named};
 use super::error::{Error, Exit, refused};
-use super::options::Options;
+use super::invocation::Invocation;
 use super::pgbouncer::plan::Pausing;
-use super::{change, course, explain, patience, switchover};
+use super::{change, explain, switchover};
 use crate::policy::absence::{Absence, IfPrimary};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Findings;
@@ -31,12 +31,12 @@ pub(super) struct Resources {
 
 impl Examined {
     fn of(context: Context, node: &str) -> Result<Self, Error> {
-        let mut facts = context.facts(context.options.deadline(10))?;
+        let mut facts = context.facts(context.deadline(10))?;
         let member = named(&facts.overview, node)?.clone();
         if facts.overview.leader() == Some(&member) {
             facts = context.with_planned_move(facts, None);
         }
-        Ok(Examined { findings: judge_all(&facts), context, facts, member })
+        Ok(Examined { findings: context.judge(&facts), context, facts, member })
     }
 
     pub(super) fn absence(&self) -> Absence<'_> {
@@ -44,29 +44,31 @@ impl Examined {
     }
 
     fn permit(&self, if_primary: IfPrimary) -> Result<Vec<String>, Error> {
-        let remains = patience::look(self.context.options.deadline(5), |_| {
-            explain::without(&self.context, &self.facts, &self.member.name)
-        })?;
+        let remains = self.context.look(5, |_| explain::without(&self.context, &self.facts, &self.member.name))?;
         self.absence().permit(remains, if_primary).map_err(refused)
     }
 }
 
 impl Resources {
     /// As they are now.
-    pub(super) fn look(options: &Options, node: &str) -> Result<Self, Error> {
-        Self::gather(options, node, Context::to_change)
+    pub(super) fn look(invocation: &Invocation, node: &str) -> Result<Self, Error> {
+        Self::gather(invocation, node, Context::to_change)
     }
 
     /// Once Pacemaker has nothing more to do to them.
-    pub(super) fn settled(options: &Options, node: &str) -> Result<Self, Error> {
-        Self::gather(options, node, |options| change::settled(&Context::to_change(options)?))
+    pub(super) fn settled(invocation: &Invocation, node: &str) -> Result<Self, Error> {
+        Self::gather(invocation, node, |invocation| change::settled(&Context::to_change(invocation)?))
     }
 
-    fn gather(options: &Options, node: &str, begin: fn(&Options) -> Result<Context, Error>) -> Result<Self, Error> {
-        let named = Examined::of(begin(options)?, node)?;
+    fn gather(
+        invocation: &Invocation,
+        node: &str,
+        begin: fn(&Invocation) -> Result<Context, Error>,
+    ) -> Result<Self, Error> {
+        let named = Examined::of(begin(invocation)?, node)?;
         let mut others = Vec::new();
         for id in named.context.snapshot.cib.resources().into_iter().filter(|id| *id != named.facts.resource()) {
-            let other = Examined::of(begin(&Options { resource: Some(id.to_owned()), ..options.clone() })?, node)?;
+            let other = Examined::of(begin(&invocation.for_resource(id))?, node)?;
             if other.facts.overview.is_expected(&other.member) {
                 others.push(other);
             }
@@ -121,15 +123,15 @@ impl Handover<'_> {
         check: impl Fn() -> Result<Resources, Error>,
     ) -> Result<(Resources, Option<Duration>), Error> {
         let Handover { to, reason, fate, pausing, wait } = self;
-        let to = to.map(NodeName::as_str);
+        let (to, invocation) = (to.map(NodeName::as_str), &before.named.context.invocation);
         let (new, held) = switchover::carry_out(&before.named.context, to, reason, wait, pausing)?;
         let mut last = Err(refused("the command was interrupted"));
-        course::follow(wait, || {
+        invocation.follow(wait, || {
             last = check();
             Ok(last.is_ok())
         });
         let why = match last {
-            _ if course::is_interrupted() => "the command was interrupted".to_owned(),
+            _ if invocation.is_interrupted() => "the command was interrupted".to_owned(),
             Ok(moved) if !moved.is_primary() => return Ok((moved, held)),
             Ok(_) => "the role has moved back".to_owned(),
             Err(error) => error.message,

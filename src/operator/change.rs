@@ -6,10 +6,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::context::Context;
-use super::course::{self, wait_for};
 use super::error::{Error, Exit, refused};
+use super::invocation::wait_for;
 use super::output::Tone;
-use super::patience::look;
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::parameter::{self, Change};
@@ -37,7 +36,7 @@ pub(super) const ANSWERS: Duration = Duration::from_secs(45);
 
 /// What the nodes tell about their instances.
 pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Error> {
-    look(context.options.deadline(5), |limit| reports::read_about(&context.cluster, limit))
+    context.look(5, |limit| reports::read_about(&context.cluster, limit))
 }
 
 /// What puts the settings that wait for a restart into effect now.
@@ -66,7 +65,7 @@ pub(super) fn settled(context: &Context) -> Result<Context, Error> {
     let (mut deadline, mut pace) = (Deadline::after(SETTLING), Pace::up_to(BETWEEN_LOOKS));
     let latest = Deadline::after(FINISHING);
     loop {
-        let fresh = Context::to_change(&context.options)?;
+        let fresh = Context::to_change(&context.invocation)?;
         let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
         let is_due = |step: &Planned| step.resource == *resource && !step.is_blocked;
         let is_at_work = parameter::has_pending_action(cib, resource);
@@ -74,7 +73,7 @@ pub(super) fn settled(context: &Context) -> Result<Context, Error> {
         if !is_busy {
             return Ok(fresh);
         }
-        if is_at_work && course::is_acting() && !course::is_interrupted() {
+        if is_at_work && context.invocation.is_acting() && !context.invocation.is_interrupted() {
             deadline = latest.at_most(SETTLING);
         }
         if !pace.step(deadline) {
@@ -149,7 +148,7 @@ fn make_reloadable(context: Context, change: &Change) -> Result<Context, Error> 
     }
     for node in probes::with_added_count(&context.snapshot.cib, &context.definition.resource) {
         if !nodes.contains(&node) {
-            probes::remove_fail_count(&context.cluster, &node, context.options.deadline(5))?;
+            probes::remove_fail_count(&context.cluster, &node, context.deadline(5))?;
         }
     }
     if nodes.is_empty() && !Marks::are_left(&context.definition) {
@@ -172,7 +171,7 @@ fn make_reloadable(context: Context, change: &Change) -> Result<Context, Error> 
 /// If this command is killed, a fail count of -1 or the monitors' marks may stay. Neither stops or restarts anything,
 /// and the next change removes both.
 fn forget_probes(context: &Context, nodes: &[NodeName]) -> Result<(), Error> {
-    let Context { cluster, definition, options, snapshot, .. } = context;
+    let Context { cluster, definition, invocation, snapshot, .. } = context;
     let (resource, marks) = (&definition.resource, Marks::of(definition, now().as_secs()));
     let mut steps = side_effects(context, &snapshot.cib, &marks.tried_on(&snapshot.cib))?;
     // An instance that has failed too often gets another try, as it would after failure-timeout.
@@ -193,19 +192,19 @@ fn forget_probes(context: &Context, nodes: &[NodeName]) -> Result<(), Error> {
     // Pacemaker looks at the fail count only once, when it notices the marks.
     for node in nodes {
         if probes::fail_count(&snapshot.cib, resource, node) == 0 {
-            probes::add_fail_count(cluster, node, options.deadline(5))?;
+            probes::add_fail_count(cluster, node, invocation.deadline(5))?;
         }
     }
     on_all_nodes(&|cib, node| probes::fail_count(cib, resource, node) != 0);
     // The marks clear real failures too, so an instance that has failed meanwhile is recovered first.
     settled(context)?;
-    marks.write(options.deadline(10))?;
+    marks.write(invocation.deadline(10))?;
     on_all_nodes(&is_forgotten);
     // This is a second change, for a monitor that had not begun before the first.
-    marks.remove(options.deadline(10))?;
+    marks.remove(invocation.deadline(10))?;
     if !on_all_nodes(&is_forgotten) {
         for node in nodes {
-            probes::remove_fail_count(cluster, node, options.deadline(5))?;
+            probes::remove_fail_count(cluster, node, invocation.deadline(5))?;
         }
     }
     Ok(())
@@ -320,7 +319,7 @@ fn give(context: &Context, node: &NodeName, task: &Task, ahead: u64, wait: Durat
     // A second order within one second would pass for the first.
     order.time += u64::from(last_reply(context, node)?.is_some_and(|(id, _)| id == order.id()));
     let change = Change::of_order(resource, &order);
-    change.write(context.options.deadline(10))?;
+    change.write(context.deadline(10))?;
     let reply = await_reply(context, &order, wait);
     let _ = withdraw(context, &order);
     reply
@@ -355,14 +354,14 @@ fn withdraw(context: &Context, order: &Order) -> Result<(), Error> {
     if is_probed && !side_effects(&fresh, cib, &parameter::withdrawn(cib, resource))?.is_empty() {
         return Ok(());
     }
-    parameter::remove_order(resource, order, context.options.deadline(5))?;
+    parameter::remove_order(resource, order, context.deadline(5))?;
     settled(context).map(drop)
 }
 
 /// Warns of resources that the second promotion of a reloaded primary restarts. No simulation of one transition shows it.
 /// Returns whether there are any.
 pub(super) fn warn_of_dependents(context: &Context) -> bool {
-    let Ok(Some(id)) = context.cluster.reversed_order(context.options.deadline(5)) else { return false };
+    let Ok(Some(id)) = context.cluster.reversed_order(context.deadline(5)) else { return false };
     let text = format!(
         "the order {id} is symmetrical: if it is mandatory, Pacemaker restarts what it starts after the promotion; see pgbaton-settings(7)"
     );
@@ -391,6 +390,6 @@ pub(super) fn release_if_needed(
     }
     context.out.step(&format!("asking {primary} to let commits go on without {node} meanwhile"));
     order(context, primary, Task::Release(node.clone()), wait)?;
-    course::wait_for(RELEASED, || Ok(!context.again()?.glance()?.holds_commits(node)));
+    wait_for(RELEASED, || Ok(!context.again()?.glance()?.holds_commits(node)));
     settled(context).map(drop)
 }

@@ -3,10 +3,9 @@
 use serde_json::Value;
 
 use super::error::{Error, Exit, refused_unchanged};
-use super::ignoring;
-use super::options::Options;
+use super::invocation::Invocation;
 use super::output::Output;
-use super::patience::{gather_facts, look};
+use super::turn::user_at;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::findings::facts::Facts;
@@ -23,10 +22,9 @@ use crate::sys::{Deadline, concurrently};
 use crate::types::{NodeName, excerpt, listed};
 
 /// The resource that is meant, in the CIB of one moment.
-#[derive(Debug)]
 pub struct Context {
-    /// The global options.
-    pub options: Options,
+    /// The run of the command, with this resource named.
+    pub invocation: Invocation,
     /// Where to write.
     pub out: Output,
     /// The CIB.
@@ -39,28 +37,31 @@ pub struct Context {
 
 impl Context {
     /// For a command that only looks.
-    pub fn to_look(options: &Options, deadline: Deadline) -> Result<Self, Error> {
-        let snapshot = look(deadline, |limit| Snapshot::take(options.cib.as_deref(), limit))?;
-        let named = options.named_resource();
+    pub fn to_look(invocation: &Invocation, deadline: Deadline) -> Result<Self, Error> {
+        let snapshot =
+            invocation.timeouts.look(deadline, |limit| Snapshot::take(invocation.options.cib.as_deref(), limit))?;
+        let named = invocation.options.named_resource();
         let definition = choose(&snapshot.cib, named.as_deref()).map_err(|error| match snapshot.source {
             Source::Disk if snapshot.cib.resources().is_empty() => Unavailable::Down.into(),
             _ => error,
         })?;
-        let options = Options { resource: Some(definition.resource.clone()), ..options.clone() };
+        let invocation = invocation.for_resource(&definition.resource);
         let cluster = Cluster::new(&definition.resource).seen_from(snapshot.here.clone());
-        Ok(Context { out: Output::new(&options), options, snapshot, definition, cluster })
+        Ok(Context { out: invocation.out, invocation, snapshot, definition, cluster })
     }
 
     /// For a command that changes the cluster.
-    pub fn to_change(options: &Options) -> Result<Self, Error> {
-        if options.cib.is_some() {
+    pub fn to_change(invocation: &Invocation) -> Result<Self, Error> {
+        if invocation.options.cib.is_some() {
             return Err(Exit::Usage.because("a saved CIB is only read; leave out --cib to change the cluster"));
         }
         if !is_root() {
             return Err(Exit::Forbidden.because("only root may change the cluster; use sudo"));
         }
-        let context = Self::to_look(options, options.deadline(5))?.running()?;
-        if !context.snapshot.cib.root.says("have-quorum") || !look(options.deadline(5), members::has_quorum)? {
+        let context = Self::to_look(invocation, invocation.deadline(5))?.running()?;
+        if !context.snapshot.cib.root.says("have-quorum")
+            || !invocation.timeouts.look(invocation.deadline(5), members::has_quorum)?
+        {
             return Err(no_quorum());
         }
         Ok(context)
@@ -68,7 +69,7 @@ impl Context {
 
     /// The same resource as it is now.
     pub fn again(&self) -> Result<Self, Error> {
-        Self::to_look(&self.options, self.options.deadline(5))?.running()
+        Self::to_look(&self.invocation, self.deadline(5))?.running()
     }
 
     /// Itself, unless the cluster is down.
@@ -78,10 +79,10 @@ impl Context {
 
     /// Pacemaker's status, and what all servers say now.
     pub fn overview(&self, deadline: Deadline) -> Result<Overview, Error> {
-        look(deadline, |limit| overview::gather(&self.snapshot, &self.definition, limit))
+        self.invocation.timeouts.look(deadline, |limit| overview::gather(&self.snapshot, &self.definition, limit))
     }
 
-    /// The same, and what the agents have published.
+    /// The overview, and what the agents have published.
     pub fn everything(&self, deadline: Deadline) -> Result<(Overview, Published), Error> {
         let sooner = deadline.at_most(deadline.remaining() * 2 / 3);
         let read = || overview::gather_published(&self.snapshot, &self.definition.resource, sooner);
@@ -91,12 +92,14 @@ impl Context {
 
     /// Pacemaker's status, without asking any server.
     pub fn glance(&self) -> Result<Overview, Error> {
-        look(self.options.deadline(5), |limit| overview::without_servers(&self.snapshot, &self.definition, limit))
+        self.look(5, |limit| overview::without_servers(&self.snapshot, &self.definition, limit))
     }
 
     /// The facts that `status` has.
     pub(super) fn facts(&self, deadline: Deadline) -> Result<Facts, Error> {
-        gather_facts(deadline, |limit| findings::for_status(&self.snapshot, &self.definition, self.program(), limit))
+        self.invocation.timeouts.gather_facts(deadline, |limit| {
+            findings::for_status(&self.snapshot, &self.definition, self.program(), limit)
+        })
     }
 
     /// The facts for a command that makes another node the primary.
@@ -106,24 +109,26 @@ impl Context {
 
     /// Those of them that matter if the primary stays where it is.
     pub(super) fn facts_for_restart(&self, deadline: Deadline) -> Result<Facts, Error> {
-        gather_facts(deadline, |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit))
+        self.invocation
+            .timeouts
+            .gather_facts(deadline, |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit))
     }
 
     /// Adds what a move of the primary would destroy, also one to the `other` site. That has a time of its own, since
     /// running out of it is a refusal.
     pub(super) fn with_planned_move(&self, facts: Facts, other: Option<&Other>) -> Facts {
-        Facts { planned_move: planned_move::gather(&facts, other, self.options.deadline(15)), ..facts }
+        Facts { planned_move: planned_move::gather(&facts, other, self.deadline(15)), ..facts }
     }
 
     /// Refuses a step other than a switchover that ends the running primary, if it destroys something. `node` comes next.
     pub(super) fn permit_successor(&self, node: &NodeName, other: Option<&Other>) -> Result<(), Error> {
-        let facts = self.with_planned_move(self.facts(self.options.deadline(6))?, other);
-        gate::permit(&judge_all(&facts), &facts.overview, Operation::Succeed(node)).map_err(refused_unchanged)
+        let facts = self.with_planned_move(self.facts(self.deadline(6))?, other);
+        gate::permit(&self.judge(&facts), &facts.overview, Operation::Succeed(node)).map_err(refused_unchanged)
     }
 
     /// What follows from an overview and the CIB, without asking anybody.
     pub(super) fn findings(&self, overview: &Overview) -> Findings {
-        judge_all(&findings::from_cib(&self.snapshot.cib, overview.clone(), self.program()))
+        self.judge(&findings::from_cib(&self.snapshot.cib, overview.clone(), self.program()))
     }
 
     /// Refuses an operation that one of those forbids.
@@ -131,9 +136,28 @@ impl Context {
         gate::permit(&self.findings(overview), overview, operation)
     }
 
+    /// Applies every rule of the table of findings.
+    pub(super) fn judge(&self, facts: &Facts) -> Findings {
+        let findings = self.invocation.ignored.apply(Findings::of(facts), facts.resource(), self.out);
+        for Found { row, finding, .. } in findings.all().filter(|found| found.finding.grade != Grade::Unchecked) {
+            log::debug!("verdict of the rule {}, which forbids {:?}: {finding:?}", row.id, row.forbids);
+        }
+        findings
+    }
+
+    /// See [`Timeouts::deadline`](super::timeouts::Timeouts::deadline).
+    pub fn deadline(&self, seconds: u64) -> Deadline {
+        self.invocation.deadline(seconds)
+    }
+
+    /// Takes a look, which must change nothing, and usually takes at most so many seconds.
+    pub fn look<T, E: Into<Error>>(&self, seconds: u64, take: impl Fn(Deadline) -> Result<T, E>) -> Result<T, Error> {
+        self.invocation.timeouts.look(self.deadline(seconds), take)
+    }
+
     /// What Pacemaker would do with this CIB.
     pub fn plan_of(&self, cib: &Cib) -> Result<Vec<Planned>, Error> {
-        look(self.options.deadline(5), |limit| scheduler::plan(cib, &[], limit))
+        self.look(5, |limit| scheduler::plan(cib, &[], limit))
     }
 
     /// The person who changes something, as `alice@srv3`.
@@ -160,21 +184,6 @@ impl Context {
     pub fn shown(&self, exit: Exit) -> Exit {
         if self.snapshot.source == Source::Disk { Exit::NoCluster } else { exit }
     }
-}
-
-/// The person who has typed the command, with the node if that is known.
-pub(super) fn user_at(node: Option<&NodeName>) -> String {
-    let user = std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned());
-    format!("{user}@{}", node.map_or("?", NodeName::as_str))
-}
-
-/// Applies every rule of the table of findings.
-pub(super) fn judge_all(facts: &Facts) -> Findings {
-    let findings = ignoring::apply(Findings::of(facts), facts.resource());
-    for Found { row, finding, .. } in findings.all().filter(|found| found.finding.grade != Grade::Unchecked) {
-        log::debug!("verdict of the rule {}, which forbids {:?}: {finding:?}", row.id, row.forbids);
-    }
-    findings
 }
 
 /// The error of a command that needs quorum.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::context::{Context, judge_all};
+use super::context::Context;
 use super::error::{Exit, Outcome};
-use super::options::Options;
+use super::invocation::Invocation;
 use super::output::{Output, Tone};
 use crate::ocf::ADVISED;
 use crate::policy::findings::row::Check;
@@ -31,16 +31,16 @@ pub struct Arguments {
 const SHOWN: [(Grade, &str, Tone); 3] =
     [(Grade::Error, "ERROR", Tone::Error), (Grade::Warning, "warn", Tone::Warning), (Grade::Note, "note", Tone::Plain)];
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     if let Some(id) = arguments.ignore.iter().find(|id| !is_check(id)) {
         return Err(Exit::Usage.because(format!("there is no check '{}'; pgbaton-doctor(7) lists them", excerpt(id))));
     }
-    let deadline = options.deadline(9);
-    let context = Context::to_look(options, deadline)?;
+    let deadline = invocation.deadline(9);
+    let context = Context::to_look(invocation, deadline)?;
     let mut facts = for_doctor(&context.snapshot, &context.definition, context.program(), deadline)?;
     facts.advised = ADVISED.iter().map(|it| (it.action, Duration::from_secs(it.timeout.into()))).collect();
-    let (reports, here) = (judge_all(&facts).checks(&arguments.ignore), facts.overview.here.as_ref());
-    if options.json {
+    let (reports, here) = (context.judge(&facts).checks(&arguments.ignore), facts.overview.here.as_ref());
+    if invocation.options.json {
         context.json("doctor", json(&reports, here));
     } else {
         print(context.out, &reports, here);

@@ -6,8 +6,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 
-use super::course;
 use super::error::{Error, Exit};
+use super::invocation::Invocation;
 
 /// How the lines begin that tell the user what is wrong.
 const COMPLAINT: &str = "# pgbaton: ";
@@ -15,13 +15,14 @@ const COMPLAINT: &str = "# pgbaton: ";
 /// Opens the editor until `accept` takes the text. Whoever leaves a refused text unchanged gives up, and gets that error.
 /// `failure` is the exit code for an editor that fails.
 pub(super) fn edit_until_accepted<T>(
+    invocation: &Invocation,
     name: &str,
     text: &str,
     failure: Exit,
     accept: impl Fn(&str) -> Result<T, Error>,
 ) -> Result<T, Error> {
     // The edited text is checked against the cluster as it is then.
-    course::give_up_turn();
+    invocation.give_up_turn();
     let (mut text, mut refusal) = (text.to_owned(), None::<Error>);
     loop {
         let head = refusal.as_ref().map(|error| {
@@ -30,7 +31,7 @@ pub(super) fn edit_until_accepted<T>(
         });
         let edited = edit(name, &(head.unwrap_or_default() + &text)).map_err(|why| failure.because(why))?;
         let edited: String = edited.split_inclusive('\n').filter(|line| !line.starts_with(COMPLAINT)).collect();
-        let outcome = accept(&edited).and_then(|accepted| course::take_turn().map(|()| accepted));
+        let outcome = accept(&edited).and_then(|accepted| invocation.take_turn().map(|()| accepted));
         match (outcome, refusal) {
             (Ok(accepted), _) => return Ok(accepted),
             // An editor that is a script would make the same mistake for ever.

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::context::{Context, named};
 use super::error::{Error, Exit, Outcome};
-use super::options::Options;
+use super::invocation::Invocation;
 use super::output::Tone;
 use super::site;
 use crate::cluster::cib::Cib;
@@ -40,9 +40,9 @@ pub struct Arguments {
     if_lost: Vec<String>,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let deadline = options.deadline(5);
-    let context = &Context::to_look(options, deadline)?.running()?;
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let deadline = invocation.deadline(5);
+    let context = &Context::to_look(invocation, deadline)?.running()?;
     let sooner = deadline.at_most(deadline.remaining() * 3 / 5);
     let (sites, seen) = site::report::beside(context, sooner, || context.everything(sooner));
     let (overview, published) = &seen?;
@@ -61,7 +61,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 /// What remains if this node is lost, by facts that the caller has already.
 pub(super) fn without(context: &Context, facts: &Facts, lost: &NodeName) -> Result<Remains, Error> {
     let seen = (&facts.overview, &facts.published, facts.site_view());
-    let account = examine(context, seen, vec![lost.clone()], context.options.deadline(5))?;
+    let account = examine(context, seen, vec![lost.clone()], context.deadline(5))?;
     Ok(match account.quorum {
         Some(true) if account.exit() == Exit::Done => Remains::Primary,
         Some(true) => Remains::NoPrimary,

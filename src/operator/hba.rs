@@ -6,9 +6,11 @@ use std::io::{self, Read};
 use serde_json::{Value, json};
 
 use super::context::Context;
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
-use super::options::Options;
+use super::invocation::Invocation;
+use super::invocation::wait_for;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
 use super::output::Tone;
 use super::{change, editor};
 use crate::cluster::reports;
@@ -53,7 +55,7 @@ enum Action {
     Unset,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let fits = match arguments.action {
         Action::Add | Action::Remove => {
             !arguments.words.is_empty() && arguments.words.iter().all(|it| it.contains([' ', '\t']))
@@ -67,16 +69,16 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         );
     }
     if arguments.action == Action::Show {
-        let context = Context::to_look(options, options.deadline(5))?;
+        let context = Context::to_look(invocation, invocation.deadline(5))?;
         let shared = stored(&context)?;
         shared.0.iter().for_each(|line| context.out.print(Tone::Plain, line));
         return Ok(context.shown(show_nodes(&context, &shared, &states(&context)?)));
     }
-    course::take(options, Repeated::RunsAgain, || replace(options, arguments))
+    one_at_a_time::run(invocation, Repeated::RunsAgain, || replace(invocation, arguments))
 }
 
-fn replace(options: &Options, arguments: &Arguments) -> Outcome {
-    let context = Context::to_change(options)?;
+fn replace(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let context = Context::to_change(invocation)?;
     let files = local_files(&context)?;
     let present = match stored(&context) {
         Ok(shared) if !shared.0.is_empty() => shared,
@@ -109,13 +111,19 @@ fn replace(options: &Options, arguments: &Arguments) -> Outcome {
 
 /// The editor opens again after a mistake, so that no work is lost.
 fn edit(context: &Context, files: &HbaFiles, present: &SharedHba) -> Result<SharedHba, Error> {
-    editor::edit_until_accepted("pg_hba.conf", &format!("{HEAD}\n{}", present.text()), Exit::Usage, |text| {
-        let rules = storable(SharedHba::of_file(text)).map_err(|why| Exit::Usage.because(why))?;
-        if rules != *present {
-            check_rules(context, files, &rules, false)?;
-        }
-        Ok(rules)
-    })
+    editor::edit_until_accepted(
+        &context.invocation,
+        "pg_hba.conf",
+        &format!("{HEAD}\n{}", present.text()),
+        Exit::Usage,
+        |text| {
+            let rules = storable(SharedHba::of_file(text)).map_err(|why| Exit::Usage.because(why))?;
+            if rules != *present {
+                check_rules(context, files, &rules, false)?;
+            }
+            Ok(rules)
+        },
+    )
 }
 
 fn warn_of_unreachable(context: &Context, present: &SharedHba, next: &SharedHba) {
@@ -132,7 +140,7 @@ fn warn_of_other_site(context: &Context, next: &SharedHba) {
         return;
     }
     let warn = |text: &str| context.out.labelled(Tone::Warning, "warn  ", text);
-    match survey::site::other_sites_hba(&context.snapshot, &context.definition, context.options.deadline(5)) {
+    match survey::site::other_sites_hba(&context.snapshot, &context.definition, context.deadline(5)) {
         Err(why) => warn(&format!("this reaches only this site, and the other's rules cannot be read: {why}")),
         Ok(theirs) => {
             let (lacks, has) = (for_clients_only_in(next, &theirs), for_clients_only_in(&theirs, next));
@@ -149,7 +157,7 @@ fn stored(context: &Context) -> Result<SharedHba, Error> {
 }
 
 fn local_files(context: &Context) -> Result<HbaFiles, Error> {
-    let deadline = context.options.deadline(5);
+    let deadline = context.deadline(5);
     let elsewhere = |why: &str| Exit::Refused.because(format!("{why}; use a node with a working instance"));
     let instance =
         overview::instance(context.snapshot.source, &context.definition).map_err(|it| elsewhere(it.why()))?;
@@ -159,7 +167,7 @@ fn local_files(context: &Context) -> Result<HbaFiles, Error> {
 
 /// A rule that only the primary has would be lost without anybody having seen it.
 fn same_as_primary(context: &Context, own: SharedHba) -> Result<SharedHba, Error> {
-    let (view, reports) = (context.glance()?, reports::read_hba(&context.cluster, context.options.deadline(5))?);
+    let (view, reports) = (context.glance()?, reports::read_hba(&context.cluster, context.deadline(5))?);
     let primary = view.leader().map(|primary| &primary.name).filter(|name| view.here.as_ref() != Some(name));
     match primary.filter(|name| reports.get(name).is_some_and(|report| report.file != Some(own.fingerprint()))) {
         Some(name) => {
@@ -220,8 +228,7 @@ fn read(name: &str) -> io::Result<Vec<u8>> {
 
 /// Most mistakes are found here, before any server sees them. A node's own file need not admit that node.
 fn check_rules(context: &Context, files: &HbaFiles, next: &SharedHba, is_own: bool) -> Result<(), Error> {
-    let (view, parameters, deadline) =
-        (context.glance()?, context.definition.parameters(), context.options.deadline(10));
+    let (view, parameters, deadline) = (context.glance()?, context.definition.parameters(), context.deadline(10));
     let node = Node::new(&context.definition.resource, &parameters, view.here.clone(), deadline);
     let required = view.status.members.iter().filter(|it| !is_own && view.is_expected(it)).map(|it| it.name.clone());
     survey::hba::check(&node, files, next, &required.collect::<Vec<_>>(), deadline).map_err(refused)
@@ -233,8 +240,7 @@ fn refused(why: String) -> Error {
 
 /// Refuses while an agent would not take the rules, and warns of what they do to the nodes.
 fn check_nodes(context: &Context, files: &HbaFiles, next: &SharedHba) -> Result<(), Error> {
-    let (view, parameters, deadline) =
-        (context.glance()?, context.definition.parameters(), context.options.deadline(10));
+    let (view, parameters, deadline) = (context.glance()?, context.definition.parameters(), context.deadline(10));
     let warn = |text: String| context.out.labelled(Tone::Warning, "warn  ", &text);
     let node = Node::new(&context.definition.resource, &parameters, view.here.clone(), deadline);
     // The rules for other roles, such as a backup tool's, neither admit a standby nor reject it.
@@ -270,13 +276,12 @@ fn store(context: &Context, wanted: &SharedHba, arguments: &Arguments) -> Outcom
         );
         return Ok(show_nodes(context, wanted, &[]));
     }
-    course::begin(arguments.yes, "pg_hba.conf will be replaced on all nodes.", "yes")?;
+    context.invocation.begin(arguments.yes, "pg_hba.conf will be replaced on all nodes.", "yes")?;
     let before = connections(context)?;
     let change = change::prepare(context, "hba", &old, &new)?;
-    change.write(context.options.deadline(5))?;
+    change.write(context.deadline(5))?;
     let states = try_out(context, &before).map_err(|why| {
-        let written =
-            change::prepare(context, "hba", &new, &old).and_then(|it| Ok(it.write(context.options.deadline(5))?));
+        let written = change::prepare(context, "hba", &new, &old).and_then(|it| Ok(it.write(context.deadline(5))?));
         match written.and_then(|()| await_acceptance(context)) {
             Ok(_) => Exit::Refused.because(format!("{why}; the change was taken back")),
             Err(error) => Exit::Attention.because(format!("{why}; the change could not be taken back: {error}")),
@@ -293,7 +298,7 @@ fn connections(context: &Context) -> Result<Vec<(String, Option<String>)>, Error
     let others = view.status.members.iter().filter(|it| it.holds_its_port() && view.here.as_ref() != Some(&it.name));
     let (others, rewinds) = (Vec::from_iter(others), context.definition.parameters().rejoin() != Ok(Rejoin::None));
     let attempt = |(what, kind)| {
-        let (way, deadline) = (overview::Way::AsStandby(kind), context.options.deadline(5));
+        let (way, deadline) = (overview::Way::AsStandby(kind), context.deadline(5));
         let answers = overview::ask_by(way, &view, &others, &["SHOW port".to_owned()], deadline).into_iter();
         answers.map(move |(node, answer)| (format!("{what} from {node}"), answer.err().map(|it| it.why().to_owned())))
     };
@@ -309,7 +314,7 @@ fn try_out(context: &Context, before: &[(String, Option<String>)]) -> Result<Vec
 }
 
 fn await_answers(context: &Context) {
-    course::wait_for(change::ANSWERS, || Ok(have_all_answered(&states(&context.again()?)?)));
+    wait_for(change::ANSWERS, || Ok(have_all_answered(&states(&context.again()?)?)));
     // The next command must find the primary promoted again.
     let _ = change::settled(context);
 }
@@ -340,7 +345,7 @@ fn states(context: &Context) -> Result<Vec<(NodeName, State)>, Error> {
         return Ok(Vec::new());
     }
     let parameter = stable_hash(&context.definition.parameters().hba);
-    let mut reports = reports::read_hba(&context.cluster, context.options.deadline(5))?;
+    let mut reports = reports::read_hba(&context.cluster, context.deadline(5))?;
     let states = context.glance()?.status.members.into_iter().map(|member| {
         let report = reports.remove(&member.name).filter(|report| report.parameter == parameter);
         (member.name, member.role.map_or(State::Stopped, |_| report.map_or(State::Unconfirmed, State::Reported)))

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::context::Context;
-use super::course;
 use super::error::{Error, Exit};
+use super::invocation::wait_for;
 use crate::cluster::{ClusterError, address, retry, site};
 use crate::policy::address::patience;
 use crate::policy::overview::facts::Overview;
@@ -65,7 +65,7 @@ pub(super) fn start_all(
     wait: Duration,
 ) -> Result<Started, Error> {
     for member in overview.status.members.iter().filter(|it| it.is_given_up && it.presence == Presence::Online) {
-        retry::clean_up(&context.cluster, &member.name, context.options.deadline(30))?;
+        retry::clean_up(&context.cluster, &member.name, context.deadline(30))?;
     }
     release()?;
     let released = context.again()?;
@@ -79,14 +79,14 @@ pub(super) fn start_all(
     }
     let mut primary = None;
     // Clients may be waiting for this, so only a second Ctrl-C ends it.
-    course::wait_for(wait, || {
+    wait_for(wait, || {
         let now = context.again()?.glance()?;
         primary = now.status.promoted().filter(|it| it.doing.is_none()).map(|it| it.name.clone());
-        Ok(primary.is_some() || course::is_given_up())
+        Ok(primary.is_some() || context.invocation.is_given_up())
     });
     let Some(primary) = primary else { return Ok(Started::NoPrimaryYet) };
     let parts = address::of_primary(&released.snapshot.cib, &released.definition);
-    course::wait_for(patience(&parts, FOLLOWERS), || Ok(context.again()?.glance()?.stopped_followers().is_empty()));
+    wait_for(patience(&parts, FOLLOWERS), || Ok(context.again()?.glance()?.stopped_followers().is_empty()));
     context.out.step(&format!("{primary} is the primary"));
     Ok(Started::Primary)
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::context::Context;
 use super::error::{Exit, Outcome};
-use super::options::Options;
+use super::invocation::Invocation;
 use super::output::{Output, Tone};
 use crate::cluster::promotion_history::{self, Promotions};
 use crate::cluster::{decisions, reports};
@@ -35,8 +35,8 @@ struct Term<'a> {
 }
 
 /// It needs nothing but the CIB.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let context = Context::to_look(options, options.deadline(3))?;
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let context = Context::to_look(invocation, invocation.deadline(3))?;
     let (cib, cluster) = (&context.snapshot.cib, &context.cluster);
     let history = promotion_history::parse(&cib.property(&promotion_history::name(cluster)).unwrap_or_default())
         .map_err(|why| {

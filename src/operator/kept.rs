@@ -6,11 +6,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::context::Context;
-use super::course::{self, Reach, Repeated};
 use super::error::{Error, Exit, Outcome};
+use super::invocation::Invocation;
 use super::layout::paragraph;
-use super::options::Options;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
 use super::output::Tone;
+use super::turn::Reach;
 use crate::cluster::reports;
 use crate::instance::Instance;
 use crate::instance::rejoin::inventory::{self, Item};
@@ -56,13 +58,13 @@ enum Action {
 }
 
 /// None of it needs quorum or a running cluster: a full disk may be why there is none.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let context = Context::to_look(options, options.deadline(3))?;
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let context = Context::to_look(invocation, invocation.deadline(3))?;
     match &arguments.action {
         None | Some(Action::List) => Ok(context.shown(list(&context))),
         Some(Action::Show { path }) => show(&context, path.as_deref()),
         Some(Action::Remove { path, yes }) => {
-            course::take_within(Reach::Nothing, options, Repeated::IsDone, || remove(&context, path, *yes))
+            one_at_a_time::run_within(Reach::Nothing, invocation, Repeated::IsDone, || remove(&context, path, *yes))
         }
     }
 }
@@ -191,7 +193,7 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
         Some(KeptVersion { is_linked: true, .. }) | None => String::new(),
     };
     let all = item.outside.iter().fold(path.clone(), |all, place| format!("{all} and {}", place.display()));
-    course::begin(yes, &format!("Remove {all} ({size}) for good?{risk}"), "yes")?;
+    context.invocation.begin(yes, &format!("Remove {all} ({size}) for good?{risk}"), "yes")?;
     refuse_if_needed()?;
     inventory::remove(&instance, &item, Deadline::after(REMOVAL))
         .map_err(|error| Exit::Attention.because(format!("cannot remove all of {path}: {error}; see what is left")))?;
@@ -227,8 +229,8 @@ fn need_as_last_copy(context: &Context, instance: &Instance, item: &Item) -> Opt
 
 /// Does what the next monitor would, since none may run here. A change without quorum could outrank the majority's.
 fn publish(context: &Context) -> Option<()> {
-    let (list, now) = (summaries(context).ok()?, Context::to_change(&context.options).ok()?);
-    reports::publish_kept(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
+    let (list, now) = (summaries(context).ok()?, Context::to_change(&context.invocation).ok()?);
+    reports::publish_kept(&now.cluster, now.snapshot.here.as_ref()?, &list, now.deadline(5)).ok()
 }
 
 fn local(context: &Context) -> Result<Instance, Error> {
@@ -242,7 +244,7 @@ fn local(context: &Context) -> Result<Instance, Error> {
 }
 
 fn items(context: &Context) -> Result<Vec<Item>, Error> {
-    inventory::list(&local(context)?, context.options.deadline(3))
+    inventory::list(&local(context)?, context.deadline(3))
         .map_err(|error| Exit::CannotTell.because(format!("cannot look beside the data directory: {error}")))
 }
 

@@ -3,29 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, Args, ValueEnum};
+use clap::{Args, ValueEnum};
 
-use super::patience;
-use crate::sys::Deadline;
 use crate::types::parse_span;
-
-const HEADING: &str = "Global options";
-
-/// It is no field of [`Options`], which users of the library construct. The log looks for it by itself.
-fn debug_flag() -> Arg {
-    let help = "Log each program and query to standard error [env: PGBATON_DEBUG]";
-    Arg::new("debug")
-        .long("debug")
-        .global(true)
-        .action(ArgAction::SetTrue)
-        .help_heading(HEADING)
-        .display_order(900)
-        .help(help)
-}
 
 // clap would show a doc comment as the program's description.
 #[derive(Clone, Debug, Args)]
-#[command(next_help_heading = HEADING, arg = debug_flag())]
+#[command(next_help_heading = "Global options")]
 pub struct Options {
     /// The resource, if there are several [env: PGBATON_RESOURCE]
     #[arg(short, long, global = true)]
@@ -42,6 +26,9 @@ pub struct Options {
     /// Read a saved CIB instead of the cluster
     #[arg(long, global = true, value_name = "FILE")]
     pub cib: Option<PathBuf>,
+    /// Log each program and query to standard error [env: PGBATON_DEBUG]
+    #[arg(long, global = true, display_order = 900)]
+    pub debug: bool,
 }
 
 /// When to use colours.
@@ -56,12 +43,6 @@ impl Options {
     /// The resource that `-r` or the environment names.
     pub fn named_resource(&self) -> Option<String> {
         self.resource.clone().or(std::env::var("PGBATON_RESOURCE").ok()).filter(|name| !name.is_empty())
-    }
-
-    /// The end of a look that begins now and takes at most so many seconds, unless `--timeout` says otherwise or
-    /// the node has proved to be busy.
-    pub fn deadline(&self, seconds: u64) -> Deadline {
-        Deadline::after(self.timeout.unwrap_or(Duration::from_secs(seconds) * patience::factor()))
     }
 }
 

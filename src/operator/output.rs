@@ -117,11 +117,8 @@ pub fn complain(message: &str) {
     };
 }
 
-/// Asks the user to type `word`, unless `--yes` was given. Whatever was read before may be old afterwards.
-pub fn confirm(yes: bool, question: &str, word: &str) -> Result<(), Error> {
-    if yes {
-        return Ok(());
-    }
+/// Asks the user to type `word`. Whatever was read before may be old afterwards.
+pub fn confirm(question: &str, word: &str) -> Result<(), Error> {
     if !io::stdin().is_terminal() {
         return Err(Exit::Usage.because("there is no terminal to confirm on, so nothing was changed; add --yes"));
     }

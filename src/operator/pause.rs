@@ -6,10 +6,12 @@ use serde_json::json;
 
 use super::change::settled;
 use super::context::{Context, named};
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::ignoring;
-use super::options::{Options, duration};
+use super::invocation::Invocation;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
+use super::options::duration;
 use super::output::Tone;
 use crate::cluster::{pause, scheduler, site};
 use crate::policy::overview::definition::Pause;
@@ -47,22 +49,22 @@ pub struct ResumeArguments {
     yes: bool,
 }
 
-pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || begin_pause(options, arguments))
+pub(super) fn pause(invocation: &Invocation, arguments: &PauseArguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::IsDone, || begin_pause(invocation, arguments))
 }
 
-fn begin_pause(options: &Options, arguments: &PauseArguments) -> Outcome {
-    let out = Context::to_change(options)?.out;
+fn begin_pause(invocation: &Invocation, arguments: &PauseArguments) -> Outcome {
+    let out = Context::to_change(invocation)?.out;
     let risk = "While paused, a server that dies is not recovered, and synchronous commits and failover slots wait for a \
                 standby that you stop. If the primary's node leaves, no standby is promoted and the address stops. Do not stop \
                 Pacemaker on a node, or refresh or clean up the resource; see pgbaton-operations(7).";
     out.labelled(Tone::Warning, "", risk);
-    course::begin(arguments.yes, "Pause?", "yes")?;
-    let context = settled(&Context::to_change(options)?)?;
+    invocation.begin(arguments.yes, "Pause?", "yes")?;
+    let context = settled(&Context::to_change(invocation)?)?;
     let reason = arguments.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     let wish = Pause { until: arguments.time.map(|it| (now() + it).into()), by: context.who() + &reason };
     refuse_surprises(&context, &wish)?;
-    pause::begin(&context.snapshot.cib, &context.definition, &wish, options.deadline(5))?;
+    pause::begin(&context.snapshot.cib, &context.definition, &wish, invocation.deadline(5))?;
     out.step("asked Pacemaker to cancel the monitors");
     await_monitors(&context, false)?;
     out.step(&format!("paused {wish}"));
@@ -70,16 +72,16 @@ fn begin_pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     Ok(Exit::Done)
 }
 
-pub(super) fn resume(options: &Options, arguments: &ResumeArguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || end_pause(options, arguments))
+pub(super) fn resume(invocation: &Invocation, arguments: &ResumeArguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::IsDone, || end_pause(invocation, arguments))
 }
 
-fn end_pause(options: &Options, arguments: &ResumeArguments) -> Outcome {
-    let context = Context::to_change(options)?;
+fn end_pause(invocation: &Invocation, arguments: &ResumeArguments) -> Outcome {
+    let context = Context::to_change(invocation)?;
     let was_paused = context.definition.pause.is_some();
     if was_paused {
         confirm_consequences(&context, arguments.yes)?;
-        pause::end(&context.definition, options.deadline(5))?;
+        pause::end(&context.definition, invocation.deadline(5))?;
     }
     if context.again()?.glance()?.status.is_unmanaged {
         let program = context.program();
@@ -93,7 +95,7 @@ fn end_pause(options: &Options, arguments: &ResumeArguments) -> Outcome {
 
 /// A pause in the middle of a failover would leave the database without a primary.
 fn refuse_surprises(context: &Context, wish: &Pause) -> Result<(), Error> {
-    let (cib, deadline) = (&context.snapshot.cib, context.options.deadline(10));
+    let (cib, deadline) = (&context.snapshot.cib, context.deadline(10));
     let paused = pause::in_copy(cib, &context.definition, Some(wish));
     let steps = [context.plan_of(cib)?, context.plan_of(&paused)?].concat();
     let why = match steps.iter().find(|step| context.definition.concerns(&step.resource) && !step.is_blocked) {
@@ -111,7 +113,7 @@ fn refuse_surprises(context: &Context, wish: &Pause) -> Result<(), Error> {
 
 /// Whatever was done by hand meanwhile, Pacemaker still goes by the roles that it saw last.
 fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
-    let overview = context.overview(context.options.deadline(3))?;
+    let overview = context.overview(context.deadline(3))?;
     let mut news: Vec<_> = overview.status.members.iter().filter_map(|it| difference(&overview, it)).collect();
     news.extend(unwatched_loss(&overview));
     for (node, answer) in &overview.servers {
@@ -132,13 +134,13 @@ fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
     }
     news.extend((!plan.is_empty()).then(|| format!("Pacemaker will {}", in_words(&plan))));
     news.iter().for_each(|line| context.out.labelled(Tone::Warning, "warn  ", line));
-    course::begin(yes || news.is_empty(), "Resume?", "yes")
+    context.invocation.begin(yes || news.is_empty(), "Resume?", "yes")
 }
 
 /// Waits until the monitors are cancelled, or run again, and there is a primary.
 fn await_monitors(context: &Context, wanted: bool) -> Result<(), Error> {
     let mut awaited = Some("the cluster does not answer".to_owned());
-    course::follow(WAIT, || {
+    context.invocation.follow(WAIT, || {
         awaited = outstanding(&context.again()?, wanted)?;
         Ok(awaited.is_none())
     });

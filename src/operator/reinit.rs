@@ -9,9 +9,12 @@ use serde_json::json;
 
 use super::change::{self, accept, last_reply};
 use super::context::{Context, named};
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
-use super::options::{Options, duration};
+use super::invocation::Invocation;
+use super::invocation::wait_for;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
+use super::options::duration;
 use super::output::Tone;
 use crate::cluster::reason_kinds;
 use crate::cluster::{reports, retry, state};
@@ -65,12 +68,12 @@ struct Plan {
 }
 
 /// Plans, asks, plans again, gives the order, and follows the clone.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || reinit(options, arguments))
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::IsDone, || reinit(invocation, arguments))
 }
 
-fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
-    let context = Context::to_change(options)?;
+fn reinit(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let context = Context::to_change(invocation)?;
     let seen = context.glance()?;
     let target = named(&seen, &arguments.node)?;
     if target.instance_state().is_some_and(|state| state.is_cloning()) {
@@ -80,11 +83,11 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
         if arguments.discard {
             context.out.labelled(Tone::Warning, "warn  ", "--discard has no effect on a clone that has begun");
         }
-        course::begin_unasked()?;
+        invocation.begin_unasked()?;
         context.out.step(&format!("{} is being cloned already; following that", target.name));
         return follow_to_end(&context, &target.name, None, arguments);
     }
-    let first = plan(options, arguments)?;
+    let first = plan(invocation, arguments)?;
     let (out, node) = (first.context.out, &first.target.name);
     first.permit.warnings.iter().for_each(|warning| out.labelled(Tone::Warning, "warn  ", warning));
     if first.permit.needs_release {
@@ -98,16 +101,16 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
         }
         None => format!("Move the data directory of {node} aside, and copy that of {}?", first.source()),
     };
-    course::begin(arguments.yes, &question, node.as_str())?;
+    invocation.begin(arguments.yes, &question, node.as_str())?;
 
     if is_steady(&first.target) {
         change::settled(&first.context)?;
     }
-    let plan = plan(options, arguments)?;
+    let plan = plan(invocation, arguments)?;
     if !first.permit.covers(&plan.permit) || plan.loss != first.loss {
         return Err(Exit::Refused.because("the primary or the standbys have changed meanwhile; run the command again"));
     }
-    course::refuse_if_interrupted()?;
+    invocation.refuse_if_interrupted()?;
     if plan.permit.needs_release {
         plan.release()?;
     }
@@ -118,7 +121,7 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
 
 fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, arguments: &Arguments) -> Outcome {
     // A clone may take hours, and the node's state tells other commands of it.
-    course::give_up_turn();
+    context.invocation.give_up_turn();
     follow(context, node, Deadline::after(arguments.wait))?;
     let has_discarded = arguments.discard && source.is_some();
     if has_discarded {
@@ -130,9 +133,9 @@ fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, argum
     Ok(Exit::Done)
 }
 
-fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
-    let context = Context::to_change(options)?;
-    let overview = context.overview(options.deadline(5))?;
+fn plan(invocation: &Invocation, arguments: &Arguments) -> Result<Plan, Error> {
+    let context = Context::to_change(invocation)?;
+    let overview = context.overview(invocation.deadline(5))?;
     let target = named(&overview, &arguments.node)?.clone();
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
     let disposal = if arguments.discard { Disposal::Discard } else { Disposal::KeepAside };
@@ -154,7 +157,7 @@ fn reported_wal(context: &Context, overview: &Overview, member: &Member) -> Repo
         let has_diverged = failures.iter().any(|(_, kind)| *kind == ReasonKind::Diverged);
         return if has_diverged { ReportedWal::Diverged } else { ReportedWal::Unreported };
     }
-    let mut reasons = reports::read_reasons(cluster, context.options.deadline(5)).unwrap_or_default();
+    let mut reasons = reports::read_reasons(cluster, context.deadline(5)).unwrap_or_default();
     match reasons.remove(&member.name) {
         Some((state, reason)) if member.state.as_ref() == Some(&state) => {
             ReportedWal::of(reason_kinds::of_failing_clone(cluster, cib, node, &reason))
@@ -180,7 +183,7 @@ impl Plan {
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
         change::order(context, primary, Task::Release(node.clone()), REPLY)?;
-        let is_released = course::wait_for(REPLY / 2, || {
+        let is_released = wait_for(REPLY / 2, || {
             let now = context.again()?.glance()?;
             Ok(now.leader().is_some_and(|it| it.name == *primary)
                 && !now.holds_commits(node)
@@ -201,7 +204,7 @@ impl Plan {
 
     /// A running instance gets the order as a parameter, and a stopped one with its next start.
     fn give_order(&self) -> Result<(), Error> {
-        let Context { cluster, options, .. } = &self.context;
+        let Context { cluster, invocation, .. } = &self.context;
         let node = &self.target.name;
         if !is_steady(&self.target) {
             self.refuse_harmful_start()?;
@@ -212,7 +215,7 @@ impl Plan {
                 reply => reply,
             };
             // It would lapse by itself.
-            let _ = retry::set_order(cluster, node, None, options.deadline(5));
+            let _ = retry::set_order(cluster, node, None, invocation.deadline(5));
             if let Some(reply) = reply? {
                 return accept(node, reply);
             }
@@ -238,9 +241,9 @@ impl Plan {
 
     /// Returns `None` if the start has succeeded this time, and so has not read the order.
     fn order_at_start(&self, order: &Order) -> Result<Option<Reply>, Error> {
-        let (Context { cluster, options, .. }, node) = (&self.context, &order.node);
-        retry::set_order(cluster, node, Some(order), options.deadline(5))?;
-        retry::clean_up(cluster, node, options.deadline(30))?;
+        let (Context { cluster, invocation, .. }, node) = (&self.context, &order.node);
+        retry::set_order(cluster, node, Some(order), invocation.deadline(5))?;
+        retry::clean_up(cluster, node, invocation.deadline(30))?;
         let (mut pace, patience) = (Pace::up_to(Duration::from_secs(1)), Deadline::after(REPLY));
         while pace.step(patience) {
             // In this order: a start replies before it returns.
@@ -289,7 +292,7 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
                 Exit::Attention.because(format!("the clone on {node} has not succeeded so far: {shown}; {cure}"))
             );
         }
-        if course::is_interrupted() || !pace.step(patience) {
+        if context.invocation.is_interrupted() || !pace.step(patience) {
             return Err(
                 Exit::UnderWay.because(format!("still under way on {node}: {shown}; follow it with pgbaton status"))
             );
@@ -303,7 +306,7 @@ fn with_progress(context: &Context, node: &NodeName, state: &InstanceState) -> S
     if !state.is_cloning() {
         return words;
     }
-    let mut reasons = reports::read_reasons(&context.cluster, context.options.deadline(5)).unwrap_or_default();
+    let mut reasons = reports::read_reasons(&context.cluster, context.deadline(5)).unwrap_or_default();
     match reasons.remove(node) {
         Some((of, reason)) if of == words && reason != BEING_CLONED => format!("{words}; {reason}"),
         Some(_) | None => words,
@@ -314,7 +317,7 @@ fn with_progress(context: &Context, node: &NodeName, state: &InstanceState) -> S
 /// the next command goes by it.
 fn look(context: &Context, node: &NodeName) -> Result<Option<InstanceState>, Error> {
     // The CIB may still have the state from before the order; the attribute daemon had the new one before the reply.
-    let state = state::of_all(&context.cluster, context.options.deadline(5))?.remove(node);
+    let state = state::of_all(&context.cluster, context.deadline(5))?.remove(node);
     // Last, because the agent takes its reply back before it starts the old instance again.
     if let Some((_, failed @ Reply::Failed(_))) = last_reply(context, node)? {
         accept(node, failed)?;

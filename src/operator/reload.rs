@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 
 use super::change;
 use super::context::{Context, named};
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
-use super::options::Options;
+use super::invocation::Invocation;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
 use super::output::Tone;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{Role, Task};
@@ -38,12 +39,12 @@ enum Step {
     NotReloaded(Error),
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::RunsAgain, || reload_all(options, arguments))
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::RunsAgain, || reload_all(invocation, arguments))
 }
 
-fn reload_all(options: &Options, arguments: &Arguments) -> Outcome {
-    let context = change::settled(&Context::to_change(options)?)?;
+fn reload_all(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let context = change::settled(&Context::to_change(invocation)?)?;
     let overview = context.glance()?;
     for name in &arguments.nodes {
         named(&overview, name)?;
@@ -59,7 +60,7 @@ fn reload_all(options: &Options, arguments: &Arguments) -> Outcome {
     let has_primary = members.iter().any(|member| member.role == Some(Role::Primary));
     let may_restart_others = has_primary && change::warn_of_dependents(&context);
     if !arguments.dry_run {
-        course::begin(arguments.yes || !may_restart_others, "The primary will be promoted again.", "yes")?;
+        invocation.begin(arguments.yes || !may_restart_others, "The primary will be promoted again.", "yes")?;
     }
 
     if !context.definition.parameters().hba.is_empty() {

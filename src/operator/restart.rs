@@ -6,11 +6,14 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::change;
-use super::context::{Context, judge_all, named};
-use super::course::{self, Repeated};
+use super::context::{Context, named};
 use super::error::{Error, Exit, Outcome, refused};
 use super::ignoring;
-use super::options::{Options, duration};
+use super::invocation::Invocation;
+use super::invocation::wait_for;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
+use super::options::duration;
 use super::output::Tone;
 use super::pgbouncer::checkpoint;
 use super::pgbouncer::hold::Hold;
@@ -62,23 +65,23 @@ pub struct Arguments {
 
 type Step = (NodeName, Manner);
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take_within(arguments.when.reach(), options, Repeated::IsDone, || restart(options, arguments))
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run_within(arguments.when.reach(), invocation, Repeated::IsDone, || restart(invocation, arguments))
 }
 
-fn restart(options: &Options, arguments: &Arguments) -> Outcome {
+fn restart(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     if arguments.when.cancel && !arguments.nodes.is_empty() {
         return Err(Exit::Usage.because("--cancel takes no node; choose among the scheduled restarts with --at"));
     } else if arguments.when.cancel {
-        return schedule::cancel(options, "restart", arguments.when.at, arguments.dry_run);
+        return schedule::cancel(invocation, "restart", arguments.when.at, arguments.dry_run);
     }
-    let context = Context::to_change(options)?;
+    let context = Context::to_change(invocation)?;
     if !arguments.dry_run {
         await_end_of_pause(&context);
     }
     let context = change::settled(&context)?;
-    let facts = context.facts_for_move(options.deadline(6))?;
-    let (findings, before) = (judge_all(&facts), facts.overview);
+    let facts = context.facts_for_move(invocation.deadline(6))?;
+    let (findings, before) = (context.judge(&facts), facts.overview);
     let mut steps = plan(&context, &before, arguments)?;
     if let Some((node, manner)) = steps.iter_mut().find(|(_, manner)| *manner == Manner::Switchover) {
         if let Some(loss) = gate::loss_by_any_move(&findings, &before) {
@@ -102,7 +105,11 @@ fn restart(options: &Options, arguments: &Arguments) -> Outcome {
     }
     if !arguments.dry_run && !steps.is_empty() {
         let direct = if pause.is_empty() { "" } else { "direct " };
-        course::begin(arguments.yes, &format!("Each restart ends the {direct}connections to that server."), "yes")?;
+        invocation.begin(
+            arguments.yes,
+            &format!("Each restart ends the {direct}connections to that server."),
+            "yes",
+        )?;
         for (done, step) in steps.iter().enumerate() {
             let taken = take(&context, &before, step, arguments.wait, pausing);
             held = held.or(taken.map_err(|error| stopped(&context, arguments, error, &steps, done))?);
@@ -146,7 +153,7 @@ impl Arguments {
 }
 
 fn look(context: &Context) -> Result<Overview, Error> {
-    context.again()?.overview(context.options.deadline(5))
+    context.again()?.overview(context.deadline(5))
 }
 
 fn plan(context: &Context, overview: &Overview, arguments: &Arguments) -> Result<Vec<Step>, Error> {
@@ -214,7 +221,7 @@ fn take(
     wait: Duration,
     pausing: Pausing,
 ) -> Result<Option<Duration>, Error> {
-    if course::is_interrupted() {
+    if context.invocation.is_interrupted() {
         return Err(refused("the command was interrupted"));
     }
     look_as(context, before)?;
@@ -272,7 +279,7 @@ fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Dur
     let first = look_as(context, before).map_err(|error| Exit::Attention.because(error.message))?;
     let end = first.server(primary).map(|server| server.position.end);
     let (mut found, mut hindrance) = (Comeback::Awaited("could not be seen"), None);
-    course::follow(wait, || {
+    context.invocation.follow(wait, || {
         let now = look(context)?;
         (found, hindrance) = (comeback::of(before, &now, node, end), context.findings(&now).hindrance(node));
         Ok(hindrance.is_some() || !matches!(found, Comeback::Awaited(_)))
@@ -305,7 +312,7 @@ fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step
 fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) -> Vec<String> {
     let mut lines = Vec::new();
     let mut has_told = false;
-    course::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, || {
+    wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, || {
         let (status, abouts) = (context.again()?.glance()?.status, change::abouts(context)?);
         lines.clear();
         for member in

@@ -11,12 +11,12 @@ use serde_json::{Value, json};
 
 use super::change::settled;
 use super::context::Context;
-use super::course::{self, Reach};
 use super::error::{Error, Exit, Outcome};
-use super::ignoring;
-use super::options::Options;
+use super::invocation::Invocation;
+use super::one_at_a_time;
 use super::output::Tone;
 use super::time;
+use super::turn::Reach;
 use crate::cluster::{Cluster, schedule};
 use crate::policy::overview::schedule::{BEGUN, LATE, Scheduled};
 use crate::survey::snapshot::Snapshot;
@@ -53,8 +53,8 @@ pub(super) struct Request {
 /// The timer comes first: without its entry it does nothing.
 pub(super) fn add(context: &Context, request: Request, is_dry_run: bool, yes: bool) -> Outcome {
     let Request { at, mut words, reason, primary } = request;
-    words.extend(ignoring::words());
-    ignoring::forget_met();
+    words.extend(context.invocation.ignored.words());
+    context.invocation.ignored.forget_met();
     let node = context.snapshot.here.clone().filter(|_| Path::new("/run/systemd/system").is_dir());
     let node =
         node.ok_or_else(|| Exit::Refused.because("--at needs a node that runs systemd; use at(1) or cron instead"))?;
@@ -73,10 +73,9 @@ pub(super) fn add(context: &Context, request: Request, is_dry_run: bool, yes: bo
         context.out.command("would: ", &format!("systemctl enable --now {}", timer(at)));
         context.out.command("would: ", &schedule::write_command(&context.cluster, &entry));
     } else {
-        course::begin(yes, &format!("Schedule {text}?"), "yes")?;
+        context.invocation.begin(yes, &format!("Schedule {text}?"), "yes")?;
         switch_timer("enable", at)?;
-        let stored =
-            time_until(at).and_then(|_| Ok(schedule::write(&context.cluster, &entry, context.options.deadline(5))?));
+        let stored = time_until(at).and_then(|_| Ok(schedule::write(&context.cluster, &entry, context.deadline(5))?));
         stored.inspect_err(|_| drop(switch_timer("disable", at)))?;
         context.out.say(&format!("Scheduled {text}. {} must be in the cluster then.", entry.node));
     }
@@ -92,8 +91,8 @@ fn time_until(at: Moment) -> Result<Duration, Error> {
 }
 
 /// A timer stays until its time, and then finds nothing to do. Another resource may be using it.
-pub(super) fn cancel(options: &Options, verb: &str, at: Option<Moment>, is_dry_run: bool) -> Outcome {
-    let context = Context::to_change(options)?;
+pub(super) fn cancel(invocation: &Invocation, verb: &str, at: Option<Moment>, is_dry_run: bool) -> Outcome {
+    let context = Context::to_change(invocation)?;
     let (cib, mut entries) = (&context.snapshot.cib, schedule::read(&context.snapshot.cib, &context.cluster));
     entries.retain(|entry| entry.verb() == verb);
     if let Some(other) = entries.first().filter(|_| at.is_some_and(|at| entries.iter().all(|entry| entry.at != at))) {
@@ -105,8 +104,8 @@ pub(super) fn cancel(options: &Options, verb: &str, at: Option<Moment>, is_dry_r
             context.out.command("would: ", &schedule::remove_command(&context.cluster, entry));
             continue;
         }
-        course::begin_unasked()?;
-        schedule::remove(&context.cluster, entry, options.deadline(5))?;
+        invocation.begin_unasked()?;
+        schedule::remove(&context.cluster, entry, invocation.deadline(5))?;
         if context.snapshot.here.as_ref() == Some(&entry.node) && cib.resources().len() == 1 {
             let _ = switch_timer("disable", entry.at);
         }
@@ -143,18 +142,18 @@ pub struct Arguments {
     time: u64,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let at = Moment(arguments.time);
     if at > now().into() {
         return Err(Exit::Refused.because(format!("it is not {} UTC yet", at.plain())));
     }
     let _ = switch_timer("disable", at);
-    let (Snapshot { cib, here, .. }, mut outcome) = (Snapshot::take(None, options.deadline(5))?, Ok(Exit::Done));
+    let (Snapshot { cib, here, .. }, mut outcome) = (Snapshot::take(None, invocation.deadline(5))?, Ok(Exit::Done));
     for resource in cib.resources() {
         let mut entries = schedule::read(&cib, &Cluster::new(resource)).into_iter();
         if let Some(entry) = entries.find(|it| it.at == at && it.outcome.is_none() && here.as_ref() == Some(&it.node)) {
-            let options = Options { resource: Some(resource.to_owned()), ..options.clone() };
-            outcome = Context::to_change(&options).and_then(|context| carry_out(&context, &entry)).and(outcome);
+            let invocation = invocation.for_resource(&resource);
+            outcome = Context::to_change(&invocation).and_then(|context| carry_out(&context, &entry)).and(outcome);
         }
     }
     outcome
@@ -164,15 +163,20 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 fn carry_out(context: &Context, entry: &Scheduled) -> Outcome {
     let note = |outcome: &str| {
         let entry = Scheduled { outcome: Some(outcome.to_owned()), ..entry.clone() };
-        schedule::write(&context.cluster, &entry, context.options.deadline(5))
+        schedule::write(&context.cluster, &entry, context.deadline(5))
     };
     note(BEGUN)?;
-    if let Err(error) = course::in_awaited_turn(&context.options, LATE, || execute(context, entry)) {
+    if let Err(error) = in_awaited_turn(context, entry) {
         note(&error.message)?;
         return Err(error);
     }
-    schedule::remove(&context.cluster, entry, context.options.deadline(5))?;
+    schedule::remove(&context.cluster, entry, context.deadline(5))?;
     Ok(Exit::Done)
+}
+
+fn in_awaited_turn(context: &Context, entry: &Scheduled) -> Result<(), Error> {
+    let invocation = &context.invocation;
+    invocation.needing_turn(Reach::Cluster, || invocation.await_turn(LATE).and_then(|()| execute(context, entry)))
 }
 
 fn execute(context: &Context, entry: &Scheduled) -> Result<(), Error> {
@@ -183,7 +187,7 @@ fn execute(context: &Context, entry: &Scheduled) -> Result<(), Error> {
     let mut command = Command::new("/proc/self/exe");
     command.args(["--json", "--resource", &context.definition.resource]).args(entry.command.split(' ')).arg("--yes");
     command.args(entry.reason.iter().map(|reason| format!("--reason={reason}"))).env("SUDO_USER", &entry.user);
-    command.envs([course::lent_turn()]);
+    command.envs([one_at_a_time::lent_turn()]);
     let output =
         command.stderr(Stdio::inherit()).output().map_err(|error| Exit::Attention.because(error.to_string()))?;
     let told: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();

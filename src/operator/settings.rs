@@ -3,9 +3,11 @@
 use serde_json::{Value, json};
 
 use super::context::Context;
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
-use super::options::Options;
+use super::invocation::Invocation;
+use super::invocation::wait_for;
+use super::one_at_a_time;
+use super::one_at_a_time::Repeated;
 use super::output::Tone;
 use super::{change, editor};
 use crate::instance::files::shared_settings;
@@ -44,17 +46,17 @@ enum Action {
     Edit,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     if matches!(arguments.action, Action::Set | Action::Unset) == arguments.settings.is_empty() {
         return Err(Exit::Usage.because("set takes NAME=VALUE, unset takes NAME, and the others take nothing"));
     }
     if matches!(arguments.action, Action::Show | Action::Diff) {
-        let context = Context::to_look(options, options.deadline(5))?;
+        let context = Context::to_look(invocation, invocation.deadline(5))?;
         let show = if arguments.action == Action::Show { show_all } else { show_differences };
         return show(&context, &stored(&context)?).map(|exit| context.shown(exit));
     }
-    course::take(options, Repeated::RunsAgain, || {
-        let context = Context::to_change(options)?;
+    one_at_a_time::run(invocation, Repeated::RunsAgain, || {
+        let context = Context::to_change(invocation)?;
         let wanted = match arguments.action {
             Action::Edit => edit(&context)?,
             _ => storable(&changed(stored(&context)?, arguments).map_err(|why| Exit::Usage.because(why))?.to_string())?,
@@ -167,7 +169,7 @@ fn show_differences(context: &Context, settings: &SharedSettings) -> Outcome {
             .shown(Exit::CannotTell)
             .because("only a running cluster tells what is in effect; use settings show"));
     }
-    let deadline = context.options.deadline(5);
+    let deadline = context.deadline(5);
     let view = overview::without_servers(&context.snapshot, &context.definition, deadline)?;
     let running: Vec<_> = view.status.members.iter().filter(|member| member.role.is_some()).collect();
     let mut statements: Vec<_> = settings.values().keys().map(|name| format!("SHOW \"{name}\"")).collect();
@@ -243,7 +245,7 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
         context.out.say("Pacemaker would restart no server. Nothing was changed.");
         return Ok(show_nodes(context, wanted, &Vec::new()));
     }
-    course::begin(yes, "All running servers will read these settings.", "yes")?;
+    context.invocation.begin(yes, "All running servers will read these settings.", "yes")?;
     let effects = replace(context, &old, wanted)?;
     let refusal = effects.iter().find_map(|(node, effect)| match effect {
         Effect::Refused(why) => Some(format!("{node} refuses: {why}")),
@@ -270,18 +272,18 @@ fn warn_of_commits(context: &Context, before: &SharedSettings, wanted: &SharedSe
 /// Most mistakes are found by this node's PostgreSQL, if it has one, before any node sees them.
 fn check_here(context: &Context, wanted: &SharedSettings) -> Result<(), Error> {
     let instance = overview::instance(context.snapshot.source, &context.definition).ok().filter(processes::is_running);
-    let checked = instance.map_or(Ok(()), |it| shared_settings::check(&it, wanted, context.options.deadline(5)));
+    let checked = instance.map_or(Ok(()), |it| shared_settings::check(&it, wanted, context.deadline(5)));
     checked.map_err(|why| Exit::Refused.because(format!("nothing was changed, because PostgreSQL says: {why}")))
 }
 
 fn replace(context: &Context, old: &str, new: &SharedSettings) -> Result<Effects, Error> {
-    change::prepare(context, "settings", old, &new.stored(old))?.write(context.options.deadline(5))?;
+    change::prepare(context, "settings", old, &new.stored(old))?.write(context.deadline(5))?;
     await_effects(context, new)
 }
 
 fn await_effects(context: &Context, new: &SharedSettings) -> Result<Effects, Error> {
     let effects = || effects(&context.again()?, new);
-    course::wait_for(change::ANSWERS, || Ok(have_all_answered(&effects()?)));
+    wait_for(change::ANSWERS, || Ok(have_all_answered(&effects()?)));
     // The next command must find the primary promoted again.
     let _ = change::settled(context);
     effects()
@@ -297,9 +299,15 @@ const HEAD: &str = "# One name = value on each line. Comments are not kept.";
 fn edit(context: &Context) -> Result<SharedSettings, Error> {
     let stored = context.definition.parameters().settings;
     let lines = stored.parse().map_or(stored.clone(), |it: SharedSettings| it.assignments().join("\n"));
-    editor::edit_until_accepted("settings.conf", &format!("{HEAD}\n{lines}\n"), Exit::Attention, |text| {
-        let lines: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-        let wanted = storable(&lines.join("\n"))?;
-        check_here(context, &wanted).map(|()| wanted)
-    })
+    editor::edit_until_accepted(
+        &context.invocation,
+        "settings.conf",
+        &format!("{HEAD}\n{lines}\n"),
+        Exit::Attention,
+        |text| {
+            let lines: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+            let wanted = storable(&lines.join("\n"))?;
+            check_here(context, &wanted).map(|()| wanted)
+        },
+    )
 }

@@ -5,19 +5,17 @@ use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use clap::ArgMatches;
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use nix::unistd::gethostname;
 
-use super::context::user_at;
 use super::error::{Error, Exit, refused_unchanged};
-use super::options::Options;
 use super::output::Output;
+use super::timeouts::Timeouts;
 use crate::cluster::{ClusterError, drills, turn};
 use crate::policy::overview::facts::Source;
 use crate::policy::turn::{Entries, Entry, Rivals, Stage, Verdict};
@@ -42,8 +40,6 @@ const STARTING: u64 = 10;
 /// The default of `stonith-timeout`.
 const FENCING: u64 = 60;
 
-static COMMAND: OnceLock<String> = OnceLock::new();
-
 /// Which other commands a command keeps out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reach {
@@ -52,25 +48,6 @@ pub(super) enum Reach {
     Node,
     /// It neither stops nor moves anything, and has to work while another command runs.
     Nothing,
-}
-
-/// Notes what the others are told about this command.
-pub(super) fn name_command(mut matches: &ArgMatches) {
-    let mut words = Vec::new();
-    while let Some((name, inner)) = matches.subcommand() {
-        words.push(name.to_owned());
-        matches = inner;
-    }
-    for (id, option) in [("action", ""), ("node", ""), ("nodes", ""), ("to", "--to ")] {
-        let values = matches.try_get_raw(id).ok().flatten().into_iter().flatten();
-        words.extend(values.map(|value| format!("{option}{}", value.to_string_lossy())));
-    }
-    let _ = COMMAND.set(words.join(" "));
-}
-
-/// The command with its nodes, but without options that might hold a secret.
-pub(super) fn command_name() -> String {
-    COMMAND.get().map_or("a command", String::as_str).to_owned()
 }
 
 /// The right to change something. It ends when this is dropped.
@@ -85,8 +62,14 @@ pub(super) struct Idle(NodeName, Entry);
 
 impl Turn {
     /// Refuses while another command has the turn, or if one has had it since this one was `idle`.
-    pub(super) fn take(options: &Options, reach: Reach, idle: Option<Idle>) -> Result<Self, Error> {
-        let here = if reach == Reach::Cluster { node_in_cluster(options)? } else { None };
+    pub(super) fn take(
+        timeouts: &Timeouts,
+        out: Output,
+        command: &str,
+        reach: Reach,
+        idle: Option<Idle>,
+    ) -> Result<Self, Error> {
+        let here = if reach == Reach::Cluster { node_in_cluster(timeouts)? } else { None };
         let host = gethostname().ok().and_then(|name| name.to_str()?.parse().ok());
         let mut entry = Entry {
             stage: Stage::Asks,
@@ -94,19 +77,19 @@ impl Turn {
             since: now().into(),
             pid: std::process::id(),
             who: user_at(here.as_ref().or(host.as_ref())),
-            command: command_name(),
+            command: command.to_owned(),
         };
         let lock = lock_node(&entry)?;
         let Some(node) = here else { return Ok(Turn { holder: None, _lock: lock }) };
-        let earlier = read_once_started(options)?;
+        let earlier = read_once_started(timeouts)?;
         refuse_if_overtaken(&earlier, idle)?;
-        let holder = ask(options, &node, &mut entry).and_then(|()| Holder::begin(node.clone(), entry));
+        let holder = ask(timeouts, out, &node, &mut entry).and_then(|()| Holder::begin(node.clone(), entry));
         if holder.is_err() {
-            let _ = turn::write(&node, None, options.deadline(5));
+            let _ = turn::write(&node, None, timeouts.deadline(5));
         }
         let turn = Turn { holder: Some(holder?), _lock: lock };
         if earlier.values().any(|entry| entry.stage == Stage::Holds) {
-            await_fencing(options)?;
+            await_fencing(timeouts)?;
         }
         Ok(turn)
     }
@@ -134,8 +117,8 @@ impl Turn {
 }
 
 /// This node's name, if the cluster runs here. Where it does not, a command that needs it says so itself.
-fn node_in_cluster(options: &Options) -> Result<Option<NodeName>, Error> {
-    match Snapshot::take(None, options.deadline(5)) {
+fn node_in_cluster(timeouts: &Timeouts) -> Result<Option<NodeName>, Error> {
+    match Snapshot::take(None, timeouts.deadline(5)) {
         Ok(Snapshot { source: Source::Live, here, .. }) => Ok(here),
         Ok(_) | Err(Unavailable::Down) => Ok(None),
         Err(why) => Err(why.into()),
@@ -143,10 +126,10 @@ fn node_in_cluster(options: &Options) -> Result<Option<NodeName>, Error> {
 }
 
 /// The attribute daemon starts only after the CIB manager, by which the cluster was found to run.
-fn read_once_started(options: &Options) -> Result<Entries, ClusterError> {
-    let (deadline, mut pace) = (options.deadline(STARTING), Pace::up_to(BETWEEN_LOOKS));
+fn read_once_started(timeouts: &Timeouts) -> Result<Entries, ClusterError> {
+    let (deadline, mut pace) = (timeouts.deadline(STARTING), Pace::up_to(BETWEEN_LOOKS));
     loop {
-        let entries = turn::read(options.deadline(5));
+        let entries = turn::read(timeouts.deadline(5));
         let has_failed = matches!(entries, Err(ClusterError::Program(ProgramError::Failed { .. })));
         if !has_failed || !pace.step(deadline) {
             return entries;
@@ -157,6 +140,16 @@ fn read_once_started(options: &Options) -> Result<Entries, ClusterError> {
 pub(super) fn open_lock(path: &Path) -> io::Result<File> {
     DirBuilder::new().recursive(true).mode(0o700).create(RUNNING)?;
     File::options().read(true).append(true).create(true).open(path)
+}
+
+/// The right to work on this node's directories for a major upgrade. The turn does not cover that: the agent starts a
+/// worker for another node's command, which may outlast it.
+pub(super) fn lock_upgrade(resource: &str) -> Result<Flock<File>, Error> {
+    let path = Path::new(RUNNING).join(format!("upgrade-{resource}"));
+    let file =
+        open_lock(&path).map_err(|error| refused_unchanged(format!("cannot open {}: {error}", path.display())))?;
+    Flock::lock(file, FlockArg::LockExclusiveNonblock)
+        .map_err(|_| refused_unchanged("another upgrade is running on this node; wait for it, or interrupt it"))
 }
 
 fn lock_node(entry: &Entry) -> Result<Flock<File>, Error> {
@@ -195,9 +188,9 @@ fn refuse_if_overtaken(entries: &Entries, idle: Option<Idle>) -> Result<(), Erro
 }
 
 /// The fencing that a killed drill has ordered goes on, and until it ends its target looks healthy to every check.
-fn await_fencing(options: &Options) -> Result<(), Error> {
-    let (deadline, mut pace) = (options.deadline(FENCING), Pace::up_to(BETWEEN_LOOKS));
-    while let Some(target) = drills::pending(options.deadline(5)).ok().flatten() {
+fn await_fencing(timeouts: &Timeouts) -> Result<(), Error> {
+    let (deadline, mut pace) = (timeouts.deadline(FENCING), Pace::up_to(BETWEEN_LOOKS));
+    while let Some(target) = drills::pending(timeouts.deadline(5)).ok().flatten() {
         if !pace.step(deadline) {
             return Err(refused_unchanged(format!("{target} is being fenced; see stonith_admin --history {target}")));
         }
@@ -206,16 +199,16 @@ fn await_fencing(options: &Options) -> Result<(), Error> {
 }
 
 /// Returns once no other command wants the turn.
-fn ask(options: &Options, node: &NodeName, entry: &mut Entry) -> Result<(), Error> {
+fn ask(timeouts: &Timeouts, out: Output, node: &NodeName, entry: &mut Entry) -> Result<(), Error> {
     let mut rivals = Rivals::default();
     loop {
         entry.count += 1;
-        let others = enter(node, entry, options.deadline(DELIVERY))?;
+        let others = enter(node, entry, timeouts.deadline(DELIVERY))?;
         match rivals.judge(node, &others) {
-            Verdict::Take => return Ok(overtake(others, options.deadline(5))?),
+            Verdict::Take => return Ok(overtake(others, timeouts.deadline(5))?),
             Verdict::Refused(holder) => return Err(refusal(holder)),
             Verdict::LookAgain(silent, LATE) => {
-                Output::new(options).step(&format!("{silent}, unless it was killed; waiting for a sign of life"));
+                out.step(&format!("{silent}, unless it was killed; waiting for a sign of life"));
             }
             Verdict::LookAgain(..) => {}
         }
@@ -328,4 +321,10 @@ impl State {
         }
         self.entry.stage == Stage::Overtaken
     }
+}
+
+/// The person who has typed the command, with the node if that is known.
+pub(super) fn user_at(node: Option<&NodeName>) -> String {
+    let user = std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned());
+    format!("{user}@{}", node.map_or("?", NodeName::as_str))
 }

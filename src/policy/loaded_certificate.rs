@@ -1,6 +1,6 @@
 //! Does the server present the certificate that is in its file?
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::warnings::NotLoadedCause;
 
@@ -27,8 +27,22 @@ pub struct CertificateMemory {
     pub in_use: Option<Examined>,
     /// The reload that loaded it, in milliseconds since the Unix epoch.
     pub loaded_ms: u64,
-    /// The certificate and the names that it was last checked for, and the first that it lacks.
-    pub names: Option<(u64, Vec<String>, Option<String>)>,
+    pub names: Option<CheckedNames>,
+}
+
+/// The names that a certificate was last checked for. The notes have it as a list of its fields.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct CheckedNames {
+    /// See [`Examined::identity`].
+    pub certificate: u64,
+    pub names: Vec<String>,
+    pub first_missing: Option<String>,
+}
+
+impl Serialize for CheckedNames {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.certificate, &self.names, &self.first_missing).serialize(serializer)
+    }
 }
 
 impl CertificateMemory {

@@ -43,16 +43,19 @@ pub enum Step {
     Reconnect,
 }
 
-/// Decides after so many `attempts`, when nothing has changed for the time `idle`. Only the `new` timeline shows success:
-/// the former primary may still have the address. `login` is the longest time that an attempt has taken to stream.
-pub fn next(
-    seen: Seen,
-    new: Timeline,
-    attempts: u32,
-    idle: Duration,
-    login: Duration,
-    has_receiver: impl FnOnce() -> bool,
-) -> Step {
+/// What has been tried so far.
+#[derive(Clone, Copy, Debug)]
+pub struct Attempts {
+    pub count: u32,
+    /// For how long nothing has changed.
+    pub idle: Duration,
+    /// The longest time that an attempt has taken to stream.
+    pub login: Duration,
+}
+
+/// Only the `new` timeline shows success: the former primary may still have the address.
+pub fn next(seen: Seen, new: Timeline, attempts: Attempts, has_receiver: impl FnOnce() -> bool) -> Step {
+    let Attempts { count: attempts, idle, login } = attempts;
     let has_waited =
         |first: Duration| attempts == 0 || idle >= first.saturating_mul(2_u32.saturating_pow(attempts - 1));
     let patience = if attempts == 1 { AFTER_RESENDING } else { AFTER_SILENCE };
@@ -96,7 +99,12 @@ mod tests {
             (Seen::default(), 99, 9000, Step::Wait),
         ] {
             assert_eq!(
-                next(seen, Timeline(2), attempts, Duration::from_millis(ms), Duration::ZERO, || seen.streams.is_some()),
+                next(
+                    seen,
+                    Timeline(2),
+                    Attempts { count: attempts, idle: Duration::from_millis(ms), login: Duration::ZERO },
+                    || seen.streams.is_some()
+                ),
                 step,
                 "{seen:?} {attempts} {ms}"
             );
@@ -107,7 +115,12 @@ mod tests {
     fn a_slow_login_is_neither_interrupted_nor_repeated_soon() {
         let after = |streams, ms| {
             let seen = Seen { streams, ..Seen::default() };
-            next(seen, Timeline(2), 1, Duration::from_millis(ms), Duration::from_secs(2), || true)
+            next(
+                seen,
+                Timeline(2),
+                Attempts { count: 1, idle: Duration::from_millis(ms), login: Duration::from_secs(2) },
+                || true,
+            )
         };
         assert_eq!(after(None, 9000), Step::Wait);
         assert_eq!([3999, 4000].map(|ms| after(Some(Timeline(1)), ms)), [Step::Wait, Step::Reconnect]);

@@ -9,7 +9,7 @@ use crate::instance::server::forewarning::{self, Configured};
 use crate::instance::server::upstream;
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::archive::readings::{ArchiveCause, Archiver};
-use crate::policy::loaded_certificate::CertificateMemory;
+use crate::policy::loaded_certificate::{CertificateMemory, CheckedNames};
 use crate::policy::warnings::{Certificate, NotLoaded, Purpose, Readings, ServerReadings, Unnamed};
 use crate::sys::Deadline;
 use crate::types::{Conninfo, Follow, NodeName};
@@ -126,16 +126,16 @@ fn lacking_name(
     let own = conninfo.get("application_name").filter(|name| is_prepared && *name != NodeName::OTHER_SITE);
     let names: Vec<_> = address.into_iter().chain(own).filter(|name| !name.is_empty()).map(str::to_owned).collect();
     let identity = memory.server.as_ref().filter(|file| file.ends.is_some())?.identity;
-    if memory.names.as_ref().is_none_or(|(of, checked, _)| (*of, checked) != (identity, &names)) {
+    if memory.names.as_ref().is_none_or(|checked| checked.certificate != identity || checked.names != names) {
         let mut lacking = None;
         for name in &names {
             if lacking.is_none() && !validity::has_name(instance, &path, name, deadline)? {
                 lacking = Some(name.clone());
             }
         }
-        memory.names = Some((identity, names, lacking));
+        memory.names = Some(CheckedNames { certificate: identity, names, first_missing: lacking });
     }
-    Some(Unnamed { path: text(&path), name: memory.names.as_ref()?.2.clone()? })
+    Some(Unnamed { path: text(&path), name: memory.names.as_ref()?.first_missing.clone()? })
 }
 
 /// libpq reads the file at each connection, so it needs no reload.

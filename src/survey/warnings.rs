@@ -29,10 +29,13 @@ pub fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> Forewarning
 /// `node prepare`, `node add` and `create` make and drop slots there, and `status` must show that at once.
 fn slots_of_primary(overview: &Overview, deadline: Deadline) -> Option<(NodeName, Vec<SlotUse>)> {
     let primary = overview.leader().filter(|primary| overview.server(&primary.name).is_some())?;
-    // The last row tells a server without slots from one that lets this node run no SQL.
-    let sql = format!("select slot_use from ({SLOT_USE}) as slots union all select 'end'");
+    // The first column tells a server without slots from one that lets this node run no SQL.
+    let sql = format!(
+        "select * from (select true as answered) as one left join ({SLOT_USE}) as slots on true order by slot_name"
+    );
     let (node, answer) = overview::ask(overview, &[primary], &[sql], deadline).pop()?;
     let answer = answer.ok()?;
-    let lines = answer.all("slot_use");
-    lines.contains(&"end").then(|| (node, lines.into_iter().filter_map(slot).collect()))
+    let rows = answer.rows("answered");
+    let slots = rows.iter().filter_map(|row| slot(|column| row.text(column)));
+    (!rows.is_empty()).then(|| (node, slots.collect()))
 }

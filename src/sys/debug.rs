@@ -31,14 +31,17 @@ fn is_set(variable: &str) -> bool {
     ["1", "yes", "true", "on"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
-/// Whether this process was asked for the debug log, by `--debug` or a variable. `--debug` is looked for here because the
-/// parsed options are a public type, which cannot get another field.
+/// There is one logger in a process, so its level belongs to the process too.
+static ASKED: OnceLock<bool> = OnceLock::new();
+
+/// For `--debug`. It must come before the log is started.
+pub fn ask_for_debug_log() {
+    let _ = ASKED.set(true);
+}
+
+/// Whether this process was asked for the debug log, by `--debug` or a variable.
 pub(super) fn is_asked_for() -> bool {
-    static ASKED: OnceLock<bool> = OnceLock::new();
-    *ASKED.get_or_init(|| {
-        let has_flag = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--debug");
-        has_flag || is_set(VARIABLE) || is_traced() || OF_PACEMAKER.into_iter().any(is_set)
-    })
+    *ASKED.get_or_init(|| is_set(VARIABLE) || is_traced() || OF_PACEMAKER.into_iter().any(is_set))
 }
 
 pub(super) fn is_traced() -> bool {

@@ -33,7 +33,7 @@ pub use atomic::{replace_atomically, write_new};
 pub use before_exec::detach;
 pub use cgroup::take_out_of_sessions;
 pub use clock::{Deadline, Pace, ms_since_boot, now, since_boot};
-pub use debug::Timing;
+pub use debug::{Timing, ask_for_debug_log};
 pub use filesystems::{
     has_mount_point, is_mount_point, is_on_another_server, served_below, sync_filesystem_of, sync_reports_errors,
 };

@@ -11,7 +11,7 @@ use std::{fs, io};
 
 use clap::Command;
 use clap_complete::{Generator, Shell};
-use pgbaton::internals::operator::whole_command_line;
+use pgbaton::internals::operator::parser;
 
 fn main() -> io::Result<()> {
     files()?.into_iter().try_for_each(|(path, text)| fs::write(path, text))
@@ -36,7 +36,7 @@ fn packaging(name: &str) -> PathBuf {
 
 /// `clap_complete` would offer hidden commands, and repeat all others below `help`.
 fn public_commands() -> Command {
-    let all = whole_command_line();
+    let all = parser();
     let mut shown: Vec<_> = all.get_subcommands().filter(|command| !command.is_hide_set()).collect();
     shown.sort_by_key(|command| command.get_display_order());
     Command::new("pgbaton")

@@ -3,7 +3,7 @@
 use std::{fs, process};
 
 use clap::Command;
-use pgbaton::internals::operator::whole_command_line;
+use pgbaton::internals::operator::parser;
 
 use crate::{files, manual, packaging};
 
@@ -13,7 +13,7 @@ fn commands() -> Vec<Command> {
         let below = command.get_subcommands().filter(|it| !it.is_hide_set() && it.get_name() != "help");
         [command.clone()].into_iter().chain(below.flat_map(with_those_below)).collect()
     }
-    let mut program = whole_command_line();
+    let mut program = parser();
     program.build();
     with_those_below(&program)
 }
@@ -46,7 +46,7 @@ fn every_command_has_an_example_and_every_example_parses() {
         assert!(help.contains("Example") && name.split(' ').all(|word| help.contains(word)), "{name} has no example");
         for (_, rest) in help.lines().filter(|line| line.starts_with("  ")).filter_map(|it| it.split_once("pgbaton ")) {
             let words = bash(&format!("printf '%s\\n' pgbaton {}", rest.split(['>', '|', ')']).next().unwrap()));
-            whole_command_line().try_get_matches_from(words.lines()).unwrap_or_else(|e| panic!("{rest}: {e}"));
+            parser().try_get_matches_from(words.lines()).unwrap_or_else(|e| panic!("{rest}: {e}"));
         }
     }
 }

@@ -242,10 +242,10 @@ pub(super) fn forget_own_files(data: &Path, marker: &mut Marker) {
 mod tests {
     use super::*;
     use crate::instance::directories::outside;
-    use crate::instance::rejoin::marker::Task;
+
     use crate::policy::rejoin::plan::{Allowance, Plan, Primary, Work};
     use crate::policy::rejoin::standing::Trouble;
-    use crate::types::{Rejoin, Timeline};
+    use crate::types::Timeline;
 
     /// An instance with linked WAL, which is given up and still whole.
     fn given_up(root: &Path) -> (PathBuf, Marker) {

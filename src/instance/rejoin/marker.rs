@@ -22,8 +22,7 @@ use crate::instance::files::io::{beside, read_up_to, replace, sync_parent};
 use crate::instance::files::layout::{identity, marker_path};
 use crate::policy::rejoin::marker::{self, Control, Label, Origin, Traces, Version};
 use crate::policy::rejoin::plan::{Plan, Replayed};
-use crate::policy::rejoin::standing::Trouble;
-use crate::types::{History, Lsn, NodeName, Rejoin};
+use crate::types::{History, Lsn};
 
 fn first_version() -> u64 {
     1

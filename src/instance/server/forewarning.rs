@@ -7,14 +7,15 @@ use super::upstream::literal;
 use crate::policy::warnings::{Collations, HeldRows, Password, SlotUse};
 use crate::sys::Deadline;
 
-/// One line for each slot, for [`slot`]. A slot that a standby copies from its primary, from version 17 on, is never
+/// One row for each slot, for [`slot`]. A slot that a standby copies from its primary, from version 17 on, is never
 /// active. `max_slot_wal_keep_size` exists from version 13 on, and `least` passes over null.
-pub const SLOT_USE: &str = "select concat_ws(' ', slot_name, active, \
-     greatest(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - restart_lsn, 0), \
-     greatest((pg_control_checkpoint()).redo_lsn - restart_lsn, 0), least(pg_size_bytes(current_setting('max_wal_size')), \
-     pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) / 2), \
-     greatest(case when to_jsonb(slot) ->> 'wal_status' = 'lost' then 0 else greatest(age(xmin), age(catalog_xmin)) end, 0), \
-     current_setting('autovacuum_freeze_max_age')) as slot_use \
+pub const SLOT_USE: &str = "select slot_name, active, \
+     greatest(case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - restart_lsn, 0) \
+     as retained, greatest((pg_control_checkpoint()).redo_lsn - restart_lsn, 0) as before_checkpoint, \
+     least(pg_size_bytes(current_setting('max_wal_size')), \
+     pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) / 2) as tolerated, \
+     greatest(case when to_jsonb(slot) ->> 'wal_status' = 'lost' then 0 else greatest(age(xmin), age(catalog_xmin)) end, 0) \
+     as age, current_setting('autovacuum_freeze_max_age') as freeze_age \
      from pg_replication_slots slot \
      where not temporary and not (pg_is_in_recovery() and to_jsonb(slot) @> '{\"synced\": true}') order by slot_name";
 
@@ -89,23 +90,18 @@ pub fn attempts(session: &Session, deadline: Deadline) -> Result<Attempts, SqlEr
 }
 
 pub fn slots(session: &Session, deadline: Deadline) -> Result<Vec<SlotUse>, SqlError> {
-    Ok(session.query(SLOT_USE, deadline)?.iter().filter_map(|row| slot(row.text("slot_use")?)).collect())
+    Ok(session.query(SLOT_USE, deadline)?.iter().filter_map(|row| slot(|column| row.text(column))).collect())
 }
 
-/// Reads a value of [`SLOT_USE`].
-pub fn slot(line: &str) -> Option<SlotUse> {
-    let [name, active, retained, before_checkpoint, tolerated, age, freeze_age] =
-        line.split(' ').collect::<Vec<_>>()[..]
-    else {
-        return None;
-    };
+/// Reads a row of [`SLOT_USE`], whose values `column` gives by name.
+pub fn slot<'a>(column: impl Fn(&str) -> Option<&'a str>) -> Option<SlotUse> {
     Some(SlotUse {
-        name: name.to_owned(),
-        is_active: active == "t",
-        retained: retained.parse().ok()?,
-        before_checkpoint: before_checkpoint.parse().ok()?,
-        tolerated: tolerated.parse().ok()?,
-        rows: HeldRows { age: age.parse().ok()?, freeze_age: freeze_age.parse().ok()? },
+        name: column("slot_name")?.to_owned(),
+        is_active: column("active")? == "t",
+        retained: column("retained")?.parse().ok()?,
+        before_checkpoint: column("before_checkpoint")?.parse().ok()?,
+        tolerated: column("tolerated")?.parse().ok()?,
+        rows: HeldRows { age: column("age")?.parse().ok()?, freeze_age: column("freeze_age")?.parse().ok()? },
     })
 }
 

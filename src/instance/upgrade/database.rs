@@ -133,7 +133,7 @@ pub fn statistics_steps(major: u32) -> &'static [&'static [&'static str]] {
 
 /// Runs `vacuumdb` for as long as it takes. Only a second Ctrl-C ends it, since plans are poor until then; the first is
 /// for `on_interrupt` to answer.
-pub fn gather_statistics(instance: &Instance, major: u32, on_interrupt: fn()) -> Result<(), String> {
+pub fn gather_statistics(instance: &Instance, major: u32, on_interrupt: &dyn Fn()) -> Result<(), String> {
     const TABLES_AT_ONCE: usize = 100;
     for arguments in statistics_steps(major) {
         vacuumdb(instance, arguments, on_interrupt)?;
@@ -164,7 +164,7 @@ fn unanalyzed_parents(instance: &Instance, deadline: Deadline) -> Result<Vec<(St
     Ok(found)
 }
 
-fn vacuumdb(instance: &Instance, arguments: &[&str], on_interrupt: fn()) -> Result<(), String> {
+fn vacuumdb(instance: &Instance, arguments: &[&str], on_interrupt: &dyn Fn()) -> Result<(), String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     let program = as_client(instance, Program::new(instance.program("vacuumdb")).owned_by(&owner))?;
     // vacuumdb leaves this one on, unlike pg_dump. An older server would refuse a login that names it.

@@ -34,7 +34,7 @@ fn unlimited() -> Deadline {
 
 /// The two data directories of one run.
 struct Run<'a> {
-    programs: &'a Programs,
+    programs: &'a Programs<'a>,
     plan: &'a Plan,
     install_user: &'a str,
     old: &'a Path,
@@ -198,7 +198,7 @@ pub fn unarchived_files(instance: &Instance) -> usize {
 
 /// Makes the stopped instance as it was before an earlier attempt, and returns its control data. A first Ctrl-C does
 /// not end it, and is for `on_interrupt` to answer.
-pub fn take_up(instance: &Instance, upgrade: &mut Upgrade, on_interrupt: fn()) -> Result<ControlData, String> {
+pub fn take_up(instance: &Instance, upgrade: &mut Upgrade, on_interrupt: &dyn Fn()) -> Result<ControlData, String> {
     let mut programs = Programs::of(instance, upgrade, unlimited());
     programs.on_interrupt = OnInterrupt::GoOn(on_interrupt);
     if upgrade.phase == Phase::Upgrading {
@@ -213,7 +213,7 @@ pub fn run(
     instance: &Instance,
     upgrade: &mut Upgrade,
     control: &ControlData,
-    on_interrupt: fn(),
+    on_interrupt: &dyn Fn(),
 ) -> Result<(), String> {
     let mut programs = Programs::of(instance, upgrade, unlimited());
     programs.on_interrupt = OnInterrupt::GoOn(on_interrupt);

@@ -55,11 +55,11 @@ const PRIVATE: [&str; 9] = [
 ];
 
 /// What a first Ctrl-C does to a program.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum OnInterrupt {
+#[derive(Clone, Copy)]
+pub(super) enum OnInterrupt<'a> {
     End,
     /// The function is called again and again, so that the user gets an answer meanwhile.
-    GoOn(fn()),
+    GoOn(&'a dyn Fn()),
 }
 
 /// A program that has ended by itself.
@@ -70,12 +70,12 @@ pub(super) struct Ended {
 }
 
 /// The two versions on this node.
-pub(super) struct Programs {
+pub(super) struct Programs<'a> {
     pub(super) old: Instance,
     pub(super) new: Instance,
     pub(super) work: PathBuf,
     pub(super) deadline: Deadline,
-    pub(super) on_interrupt: OnInterrupt,
+    pub(super) on_interrupt: OnInterrupt<'a>,
 }
 
 /// Where the programs' output goes. Root owns it.
@@ -83,7 +83,7 @@ pub fn log_file(instance: &Instance) -> PathBuf {
     beside(instance.log_file(), ".upgrade")
 }
 
-impl Programs {
+impl Programs<'_> {
     pub(super) fn of(instance: &Instance, upgrade: &Upgrade, deadline: Deadline) -> Self {
         let [old, new] = [&upgrade.plan.old, &upgrade.plan.new].map(|layout| with_layout(instance, layout));
         Programs { old, new, work: upgrade.work(), deadline, on_interrupt: OnInterrupt::End }

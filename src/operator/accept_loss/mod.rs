@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::context::{Context, judge_all, named, no_quorum};
-use super::course::{self, Repeated};
+use super::context::{Context, named, no_quorum};
 use super::error::{Error, Exit, Outcome, refused_unchanged};
-use super::options::{Options, duration};
+use super::options::duration;
 use super::output::complain;
 use crate::cluster::{decisions, overruling, record, scheduler, scores};
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
 use crate::policy::election::overruling::Overruling;
 use crate::policy::election::scores::Scores;
 use crate::policy::findings::facts::Facts;
@@ -58,21 +60,21 @@ struct Plan {
     promoted: NodeName,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || {
-        if !arguments.dry_run && finish_earlier_run(options)? {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::IsDone, || {
+        if !arguments.dry_run && finish_earlier_run(invocation)? {
             return Ok(Exit::Done);
         }
-        let accepted = await_plan(options, arguments)?;
+        let accepted = await_plan(invocation, arguments)?;
         let (context, price) =
             (&accepted.context, Price::of(&accepted.context, &accepted.facts, &accepted.loss, &accepted.promoted));
         price.print();
         let mut object = price.json();
         if !arguments.dry_run {
             let question = format!("Give that up, and promote {}?", accepted.promoted);
-            course::begin(arguments.yes, &question, accepted.promoted.as_str())?;
+            invocation.begin(arguments.yes, &question, accepted.promoted.as_str())?;
             // The answer may have taken any time.
-            let plan = await_plan(options, arguments)?;
+            let plan = await_plan(invocation, arguments)?;
             if !plan.loss.is_within(&accepted.loss) {
                 return Err(refused_unchanged("a node has come or gone meanwhile, so the loss is another; look again"));
             }
@@ -100,7 +102,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 /// The new primary, if there is one, and what has survived on it. Its first monitor puts that on record.
 fn await_survival(Plan { context, facts, loss, .. }: &Plan) -> Option<(NodeName, Survival)> {
     let mut found = None;
-    course::follow(SETTLING, || {
+    context.invocation.follow(SETTLING, || {
         let now = context.again()?.glance()?;
         let Some(primary) = now.leader() else { return Ok(true) };
         found = loss.survival(&facts.overview, &now).map(|survival| (primary.name.clone(), survival));
@@ -120,11 +122,11 @@ pub(super) fn give_up_idle_wal(
 ) -> Result<NodeName, Error> {
     let arguments = Arguments { node: Some(to.to_string()), dry_run: false, reason: None, wait, yes: true };
     let (mut primary, mut planned) = (None, Ok(None));
-    course::follow(wait, || {
+    context.invocation.follow(wait, || {
         let now = context.again()?.glance()?;
         let is_serving = |it: &&Member| it.doing.is_none() && !it.has_failed && now.stopped_followers().is_empty();
         primary = now.leader().filter(is_serving).map(|it| it.name.clone());
-        planned = Plan::make(&context.options, &arguments);
+        planned = Plan::make(&context.invocation, &arguments);
         Ok(primary.is_some() || matches!(planned, Ok(Some(_))))
     });
     if let Some(primary) = primary {
@@ -143,27 +145,27 @@ pub(super) fn give_up_idle_wal(
 }
 
 /// A run that has ended before the promotion leaves its bans. Returns whether only those were left to lift.
-fn finish_earlier_run(options: &Options) -> Result<bool, Error> {
-    let context = Context::to_change(options)?;
+fn finish_earlier_run(invocation: &Invocation) -> Result<bool, Error> {
+    let context = Context::to_change(invocation)?;
     if !overruling::has_bans(&context.definition) {
         return Ok(false);
     }
     let overview = context.glance()?;
     let Some(primary) = overview.leader().filter(|it| it.doing.is_none() && !it.has_failed) else { return Ok(false) };
-    course::begin_unasked()?;
-    overruling::lift_bans(&context.definition.clone, options.deadline(5))?;
+    invocation.begin_unasked()?;
+    overruling::lift_bans(&context.definition.clone, invocation.deadline(5))?;
     context.out.step(&format!("{} is the primary; the instances that were stopped for that may start", primary.name));
     context.json("accept-loss", json!({"primary": primary.name.as_str(), "dry_run": false}));
     Ok(true)
 }
 
 /// An instance that is starting may bring the missing WAL, and one that is stopping records its position.
-fn await_plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
-    let mut plan = Plan::make(options, arguments)?;
-    if plan.is_none() && options.cib.is_none() {
+fn await_plan(invocation: &Invocation, arguments: &Arguments) -> Result<Plan, Error> {
+    let mut plan = Plan::make(invocation, arguments)?;
+    if plan.is_none() && invocation.options.cib.is_none() {
         let mut outcome = Ok(None);
-        course::follow(SETTLING, || {
-            outcome = Plan::make(options, arguments);
+        invocation.follow(SETTLING, || {
+            outcome = Plan::make(invocation, arguments);
             Ok(!matches!(outcome, Ok(None)))
         });
         plan = outcome?;
@@ -175,19 +177,19 @@ fn await_plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
 
 impl Plan {
     /// `None` while Pacemaker is busy with an instance.
-    fn make(options: &Options, arguments: &Arguments) -> Result<Option<Self>, Error> {
+    fn make(invocation: &Invocation, arguments: &Arguments) -> Result<Option<Self>, Error> {
         let context = if arguments.dry_run {
-            Context::to_look(options, options.deadline(5))?.running()?
+            Context::to_look(invocation, invocation.deadline(5))?.running()?
         } else {
-            Context::to_change(options)?
+            Context::to_change(invocation)?
         };
-        let facts = context.facts(options.deadline(6))?;
+        let facts = context.facts(invocation.deadline(6))?;
         let overview = &facts.overview;
         let wished = arguments.node.as_deref().map(|name| named(overview, name)).transpose()?;
         if !overview.status.has_quorum {
             return Err(no_quorum());
         }
-        gate::permit(&judge_all(&facts), overview, Operation::AcceptLoss).map_err(refused_unchanged)?;
+        gate::permit(&context.judge(&facts), overview, Operation::AcceptLoss).map_err(refused_unchanged)?;
         if overview.leader().is_none_or(|it| it.has_failed) && is_busy(&context, overview)? {
             return Ok(None);
         }
@@ -206,26 +208,26 @@ impl Plan {
 
     /// Enters the decision in the history, in place of this plan's earlier entry.
     fn record(&self, decision: Decision) -> Result<(), Error> {
-        let Context { snapshot, cluster, options, .. } = &self.context;
-        Ok(decisions::add(&snapshot.cib, cluster, decision, options.deadline(5))?)
+        let Context { snapshot, cluster, invocation, .. } = &self.context;
+        Ok(decisions::add(&snapshot.cib, cluster, decision, invocation.deadline(5))?)
     }
 
     /// A stop comes alone, since only then is the final position known.
     fn apply(&self) -> Result<(), Error> {
-        let Context { cluster, definition, options, out, .. } = &self.context;
+        let Context { cluster, definition, invocation, out, .. } = &self.context;
         let stop = self.loss.overrulings().find(|it| matches!(it, Overruling::Stop(..)));
         for change in self.loss.overrulings().filter(|it| stop.is_none_or(|stop| stop == *it)) {
             // The record may be all that knows of the lost primary's timeline, whose ID must not be used again.
             let used = self.facts.overview.durable.highest_timeline();
             if let (Overruling::Remove(Stored::Record), Some(timeline)) = (change, used) {
-                record::announce(cluster, timeline, options.deadline(5))?;
+                record::announce(cluster, timeline, invocation.deadline(5))?;
             }
-            overruling::apply(cluster, &definition.clone, change, options.deadline(10))?;
+            overruling::apply(cluster, &definition.clone, change, invocation.deadline(10))?;
             out.step(&price::change_in_words(change));
         }
         // Otherwise any node with as much WAL could be picked, and only after its next monitor.
         if stop.is_none() && self.promoted == self.loss.source {
-            scores::write(cluster, &[(self.promoted.clone(), Some(Score::ELECTED))], options.deadline(5))?;
+            scores::write(cluster, &[(self.promoted.clone(), Some(Score::ELECTED))], invocation.deadline(5))?;
         }
         Ok(())
     }
@@ -246,15 +248,15 @@ fn is_busy(context: &Context, overview: &Overview) -> Result<bool, Error> {
 /// Returns the primary once clients can write. A node raises some objections to itself only when it votes, so further
 /// refusals are overruled as long as they cost no more.
 fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
-    let Context { options, definition, out, .. } = &plan.context;
+    let Context { invocation, definition, out, .. } = &plan.context;
     let (mut is_lifted, mut primary, mut awaited) = (false, None, "a promotion".to_owned());
     plan.apply().map_err(|error| Exit::Attention.because(format!("{error}; repeat the command")))?;
     let mut is_in_vain = false;
-    let has_ended = course::follow(arguments.wait, || {
+    let has_ended = invocation.follow(arguments.wait, || {
         let context = plan.context.again()?;
-        let now = context.overview(options.deadline(5))?;
+        let now = context.overview(invocation.deadline(5))?;
         let Some(leader) = now.leader().filter(|it| it.doing.is_none() && !it.has_failed) else {
-            if let Some(next) = Plan::make(options, arguments)?.filter(|next| next.loss.is_within(&plan.loss)) {
+            if let Some(next) = Plan::make(invocation, arguments)?.filter(|next| next.loss.is_within(&plan.loss)) {
                 next.apply()?;
             }
             return Ok(false);
@@ -264,7 +266,7 @@ fn carry_out(plan: &Plan, arguments: &Arguments) -> Result<NodeName, Error> {
         }
         // An earlier run may have been killed.
         if !is_lifted {
-            overruling::lift_bans(&definition.clone, options.deadline(5))?;
+            overruling::lift_bans(&definition.clone, invocation.deadline(5))?;
             is_lifted = true;
         }
         awaited = match now.stopped_followers().first() {

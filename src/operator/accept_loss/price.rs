@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::instance::portrait;
-use crate::operator::context::{Context, judge_all};
+use crate::operator::context::Context;
 use crate::operator::output::Tone;
 use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::facts::Facts;
@@ -39,7 +39,7 @@ impl<'a> Price<'a> {
     pub(super) fn of(context: &'a Context, facts: &'a Facts, loss: &'a Loss, promoted: &'a NodeName) -> Self {
         let of_subscriptions = match loss.covered_by {
             Some(_) => Vec::new(),
-            None => warnings_of_loss(&facts.overview, &loss.source, context.options.deadline(3)),
+            None => warnings_of_loss(&facts.overview, &loss.source, context.deadline(3)),
         };
         Price { context, facts, loss, promoted, last_commit: last_commit(context, facts, loss), of_subscriptions }
     }
@@ -178,7 +178,7 @@ impl<'a> Price<'a> {
 
     /// What `status` says about those nodes, with its commands.
     fn obstacles(&self) -> Vec<Finding> {
-        let issues = judge_all(self.facts).issues(self.facts).into_iter();
+        let issues = self.context.judge(self.facts).issues(self.facts).into_iter();
         // That one leads here.
         let issues = issues.filter(|issue| issue.row.id != "unreachable").map(|issue| issue.finding);
         issues.filter(|finding| finding.nodes().iter().any(|node| self.holders().contains(&node))).collect()
@@ -275,7 +275,7 @@ pub(super) fn correct(object: &mut Value, survival: Survival) {
 fn last_commit(context: &Context, facts: &Facts, loss: &Loss) -> LastCommit {
     let overview = &facts.overview;
     let source = Vec::from_iter(overview.status.member(loss.source.as_str()));
-    let asked = ask(overview, &source, &[portrait::LAST_COMMIT.to_owned()], context.options.deadline(3)).pop();
+    let asked = ask(overview, &source, &[portrait::LAST_COMMIT.to_owned()], context.deadline(3)).pop();
     let Some((_, Ok(answer))) = asked else { return LastCommit::Unknown };
     let time = |column| answer.text(column).filter(|text| !text.is_empty()).map(str::to_owned);
     let replayed = overview.server(&loss.source).and_then(|server| server.replayed);

@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use super::error::{Error, Exit, Outcome};
 use super::layout;
-use super::options::Options;
-use super::output::{Output, Tone, complain};
+use super::output::{Tone, complain};
 use crate::cluster::cib::{Cib, Index};
 use crate::cluster::{address, scheduler};
 use crate::ocf::ADVISED;
+use crate::operator::invocation::Invocation;
 use crate::policy::convert::{self, Agent, Commits, Fate, SyncChoice, afterwards, fate};
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::facts::Source;
@@ -31,24 +31,24 @@ pub struct Arguments {
     sync: Option<String>,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let snapshot = Snapshot::take(options.cib.as_deref(), options.deadline(5))?;
-    let named = arguments.name.clone().or_else(|| options.named_resource());
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let snapshot = Snapshot::take(invocation.options.cib.as_deref(), invocation.deadline(5))?;
+    let named = arguments.name.clone().or_else(|| invocation.options.named_resource());
     let mut resource = Resource::find(&snapshot.cib, named.as_deref())?;
-    let running = running(&snapshot, &resource, options)?;
+    let running = running(&snapshot, &resource, invocation)?;
     let asked = arguments.sync.as_deref().map(|mode| match mode {
         "off" => SyncMode::Off,
         "strict" => SyncMode::Strict,
         _ => SyncMode::On,
     });
     let were_managed = convert::manages_commits(resource.agent, &resource.definition.values);
-    let (known, deadline) = (Commits { asked, were_managed, ..Commits::default() }, options.deadline(10));
+    let (known, deadline) = (Commits { asked, were_managed, ..Commits::default() }, invocation.deadline(10));
     let sync = commits::choose(&snapshot.cib, &resource.converted(), known, running.is_some().then_some(deadline))?;
     resource.parameters.extend(sync.parameters());
     if matches!(sync, SyncChoice::Unmanageable(_)) {
         complain(&commits::in_words(&sync));
     }
-    let (out, script) = (Output::new(options), script(&resource, &sync, running.as_deref()));
+    let (out, script) = (invocation.out, script(&resource, &sync, running.as_deref()));
     if !out.is_json {
         out.print(Tone::Plain, script.trim_end());
     }
@@ -64,9 +64,13 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 /// The nodes whose instances have to be found again; `None` for a saved CIB.
-fn running(snapshot: &Snapshot, resource: &Resource<'_>, options: &Options) -> Result<Option<Vec<NodeName>>, Error> {
+fn running(
+    snapshot: &Snapshot,
+    resource: &Resource<'_>,
+    invocation: &Invocation,
+) -> Result<Option<Vec<NodeName>>, Error> {
     let members = match snapshot.source {
-        Source::Live => scheduler::status(&snapshot.cib, &resource.definition, options.deadline(5))?.members,
+        Source::Live => scheduler::status(&snapshot.cib, &resource.definition, invocation.deadline(5))?.members,
         Source::Disk => return Err(Unavailable::Down.into()),
         Source::File => return Ok(None),
     };

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use crate::instance::portrait;
 use crate::operator::absence::{Examined, Resources};
+use crate::operator::change;
 use crate::operator::output::Tone;
-use crate::operator::{change, course};
 use crate::survey::overview::ask;
 use crate::types::{Task, span};
 
@@ -18,7 +18,8 @@ const MARGIN: Duration = Duration::from_secs(120);
 /// Has the health checks fail, and waits until load balancers have noticed and no query runs. Prints and returns the
 /// warnings.
 pub(super) fn send_away(resources: &Resources, grace: Duration) -> Vec<String> {
-    let (out, node) = (resources.named.context.out, resources.node());
+    let invocation = &resources.named.context.invocation;
+    let (out, node) = (invocation.out, resources.node());
     if serving(resources).next().is_none() {
         return Vec::new();
     }
@@ -36,11 +37,11 @@ pub(super) fn send_away(resources: &Resources, grace: Duration) -> Vec<String> {
     }
     out.step(&format!("waiting for load balancers and for the queries on {node}, {} at most", span(grace)));
     let (began, mut running) = (Instant::now(), 0);
-    course::follow(grace, || {
+    invocation.follow(grace, || {
         running = serving(resources).map(queries).sum();
         Ok(running == 0 && began.elapsed() >= NOTICED)
     });
-    if running > 0 && !course::is_interrupted() {
+    if running > 0 && !invocation.is_interrupted() {
         warn(format!("queries or transactions that the stop of {node} cuts off: {running}"));
     }
     warnings
@@ -65,7 +66,7 @@ fn serving(resources: &Resources) -> impl Iterator<Item = &Examined> {
 /// A server that does not tell is not waited for.
 fn queries(Examined { context, facts, member, .. }: &Examined) -> u64 {
     let statements = [portrait::BUSY_CLIENTS.to_owned()];
-    match ask(&facts.overview, &[member], &statements, context.options.deadline(2)).pop() {
+    match ask(&facts.overview, &[member], &statements, context.deadline(2)).pop() {
         Some((_, Ok(answer))) => answer.get("busy").unwrap_or(0),
         Some((_, Err(_))) | None => 0,
     }

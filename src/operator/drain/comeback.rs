@@ -7,9 +7,11 @@ use serde_json::json;
 use super::{cautions, clients};
 use crate::cluster::{drain, pause};
 use crate::operator::absence::{Examined, Resources};
-use crate::operator::course::{self, Repeated};
 use crate::operator::error::{Error, Exit, Outcome, refused};
-use crate::operator::options::{Options, duration};
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
+use crate::operator::options::duration;
 use crate::operator::output::Tone;
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::Presence;
@@ -33,32 +35,32 @@ pub(in crate::operator) struct Arguments {
 }
 
 /// A repetition has `changed` to tell.
-pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::RunsAgain, || come_back(options, arguments))
+pub(in crate::operator) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::RunsAgain, || come_back(invocation, arguments))
 }
 
-fn come_back(options: &Options, arguments: &Arguments) -> Outcome {
-    let before = check(options, arguments)?;
+fn come_back(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let before = check(invocation, arguments)?;
     let (context, node) = (&before.named.context, before.node());
     let is_due = is_drained(&before);
     let plan = if is_due { format!("end the drain of {node}, and") } else { format!("{node} is not drained; only") };
     context.out.labelled(Tone::Plain, "plan  ", &format!("{plan} wait until it streams and could take over"));
     let mut warnings = Vec::new();
     if !arguments.dry_run {
-        course::begin(arguments.yes || !is_due, &format!("Return {node}?"), "yes")?;
+        invocation.begin(arguments.yes || !is_due, &format!("Return {node}?"), "yes")?;
         let end = Deadline::after(arguments.wait);
         // Standby mode lasts until the node is there, since it may boot once more on the way.
         if before.named.member.presence != Presence::Online {
-            course::give_up_turn();
-            await_until(options, arguments, end, |now| {
+            invocation.give_up_turn();
+            await_until(invocation, arguments, end, |now| {
                 (now.named.member.presence != Presence::Online).then(|| format!("{node} is not in the cluster"))
             })?;
-            course::take_turn()?;
+            invocation.take_turn()?;
         }
-        end_drain(&check(options, arguments)?)?;
+        end_drain(&check(invocation, arguments)?)?;
         // The node may need another command, such as `reinit`, to catch up.
-        course::give_up_turn();
-        let after = await_until(options, arguments, end, |now| now.all().find_map(lack))?;
+        invocation.give_up_turn();
+        let after = await_until(invocation, arguments, end, |now| now.all().find_map(lack))?;
         context.out.step(&format!("{node} is back in service"));
         warnings = cautions(&after);
         warnings.iter().for_each(|warning| context.out.labelled(Tone::Warning, "warn  ", warning));
@@ -68,8 +70,8 @@ fn come_back(options: &Options, arguments: &Arguments) -> Outcome {
     Ok(Exit::Done)
 }
 
-fn check(options: &Options, arguments: &Arguments) -> Result<Resources, Error> {
-    let resources = Resources::look(options, &arguments.node)?;
+fn check(invocation: &Invocation, arguments: &Arguments) -> Result<Resources, Error> {
+    let resources = Resources::look(invocation, &arguments.node)?;
     let Examined { facts, findings, .. } = &resources.named;
     gate::permit(findings, &facts.overview, Operation::Return(resources.node())).map_err(refused)?;
     Ok(resources)
@@ -85,13 +87,13 @@ fn end_drain(resources: &Resources) -> Result<(), Error> {
     if !is_drained(resources) {
         return Ok(());
     }
-    course::refuse_if_interrupted()?;
+    context.invocation.refuse_if_interrupted()?;
     if member.in_standby_mode {
-        drain::set_standby_mode(node, false, context.options.deadline(10))?;
+        drain::set_standby_mode(node, false, context.deadline(10))?;
     } else {
         clients::let_in(resources);
     }
-    drain::remove(node, context.options.deadline(10))?;
+    drain::remove(node, context.deadline(10))?;
     context.out.step(&format!("ended the drain of {node}"));
     Ok(())
 }
@@ -112,15 +114,15 @@ fn lack(examined: &Examined) -> Option<String> {
 
 /// Waits until `lack` has nothing to tell, and returns that look. Prints what it tells, unless only a number is new.
 fn await_until(
-    options: &Options,
+    invocation: &Invocation,
     arguments: &Arguments,
     end: Deadline,
     lack: impl Fn(&Resources) -> Option<String>,
 ) -> Result<Resources, Error> {
     let (mut reached, mut last, mut told) = (None, "the cluster does not answer".to_owned(), Vec::new());
     let mut hindrance = None;
-    course::follow(end.remaining(), || {
-        let now = Resources::look(options, &arguments.node)?;
+    invocation.follow(end.remaining(), || {
+        let now = Resources::look(invocation, &arguments.node)?;
         let Some(why) = lack(&now) else {
             reached = Some(now);
             return Ok(true);

@@ -12,14 +12,16 @@ use serde_json::json;
 
 use super::absence::{Examined, Handover, Resources};
 use super::context::Context;
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::ignoring;
-use super::options::{Options, duration};
+use super::options::duration;
 use super::output::Tone;
 use super::pgbouncer::plan::{PausePlan, Pausing, await_end_of_pause};
 use super::switchover;
 use crate::cluster::{drain, preference};
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
 use crate::policy::absence::IfPrimary;
 use crate::policy::doctor::node::units;
 use crate::policy::findings::facts::Facts;
@@ -71,15 +73,15 @@ struct Done {
 }
 
 /// A repetition has `changed` to tell.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::RunsAgain, || drain(options, arguments))
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::RunsAgain, || drain(invocation, arguments))
 }
 
-fn drain(options: &Options, arguments: &Arguments) -> Outcome {
+fn drain(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     if !arguments.dry_run {
-        await_earlier_run(options, arguments)?;
+        await_earlier_run(invocation, arguments)?;
     }
-    let before = Resources::settled(options, &arguments.node)?;
+    let before = Resources::settled(invocation, &arguments.node)?;
     let mut done = Done { warnings: before.permit(IfPrimary::SwitchOver)?, ..Done::default() };
     let (Examined { context, facts, member, .. }, node) = (&before.named, before.node());
     let pausing = Pausing::of(arguments.no_pause || !before.is_primary(), false, arguments.dry_run);
@@ -92,11 +94,11 @@ fn drain(options: &Options, arguments: &Arguments) -> Outcome {
         successor = show_plan(&before, arguments)?;
     }
     if !arguments.dry_run {
-        course::begin(arguments.yes || !is_due, &format!("Drain {node}?"), "yes")?;
+        invocation.begin(arguments.yes || !is_due, &format!("Drain {node}?"), "yes")?;
         if is_due {
-            let ready = get_ready(options, arguments, &before, (successor.as_ref(), pausing), &mut done);
+            let ready = get_ready(invocation, arguments, &before, (successor.as_ref(), pausing), &mut done);
             ready.map_err(|error| take_back(&before, &done, error))?;
-            drain::set_standby_mode(node, true, options.deadline(10))?;
+            drain::set_standby_mode(node, true, invocation.deadline(10))?;
             context.out.step(&format!("{node} is in standby mode; waiting for its resources to stop"));
         }
         await_stop(context, node, arguments.wait)?;
@@ -115,15 +117,15 @@ fn drain(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 /// A drain that was killed in its switchover has left a pause to the nodes, and the move to Pacemaker.
-fn await_earlier_run(options: &Options, arguments: &Arguments) -> Result<(), Error> {
-    let context = Context::to_change(options)?;
+fn await_earlier_run(invocation: &Invocation, arguments: &Arguments) -> Result<(), Error> {
+    let context = Context::to_change(invocation)?;
     await_end_of_pause(&context);
     let is_repeated = drain::read(&context.snapshot.cib).is_some_and(|it| it.node.as_str() == arguments.node);
     let left = context.definition.moves.iter().find(|it| it.is_switchover);
     if let (true, Some(left)) = (is_repeated, left) {
         context.out.step(&format!("waiting for the end of the switchover to {}", left.node));
-        if course::follow(arguments.wait, || Ok(is_spent(&context.again()?.glance()?, left))) {
-            preference::remove_left(Some(left), options.deadline(5))?;
+        if invocation.follow(arguments.wait, || Ok(is_spent(&context.again()?.glance()?, left))) {
+            preference::remove_left(Some(left), invocation.deadline(5))?;
         }
     }
     Ok(())
@@ -149,7 +151,7 @@ fn cautions(resources: &Resources) -> Vec<String> {
 
 /// The check `systemd` of `doctor`. Without systemd it has nothing to tell.
 fn of_systemd(context: &Context, overview: &Overview) -> Vec<Finding> {
-    let systemd = doctor::units(overview, context.options.deadline(5));
+    let systemd = doctor::units(overview, context.deadline(5));
     let mut sheet = Sheet::default();
     let _ = units(&Facts { systemd, ..Facts::of(overview.clone(), context.program()) }, &mut sheet);
     sheet.0
@@ -177,7 +179,7 @@ fn show_plan(resources: &Resources, arguments: &Arguments) -> Result<Option<Node
 
 /// Everything up to standby mode. Each step may take long, and so may the answer to the question, so a check follows each.
 fn get_ready(
-    options: &Options,
+    invocation: &Invocation,
     arguments: &Arguments,
     before: &Resources,
     (to, pausing): (Option<&NodeName>, Pausing),
@@ -185,7 +187,7 @@ fn get_ready(
 ) -> Result<(), Error> {
     let (context, node) = (&before.named.context, before.node());
     let check = || {
-        let now = Resources::settled(options, &arguments.node)?;
+        let now = Resources::settled(invocation, &arguments.node)?;
         now.permit(IfPrimary::SwitchOver)?;
         if now.named.facts.drain.as_ref().is_none_or(|drain| drain.node != *node) {
             return Err(refused(format!("somebody has called off the drain of {node}; see pgbaton status")));
@@ -198,7 +200,7 @@ fn get_ready(
     done.has_recorded =
         record(context, &Drain { node: node.clone(), since: now().into(), by: context.who() + &reason })?;
     let mut ready = check()?;
-    course::refuse_if_interrupted()?;
+    invocation.refuse_if_interrupted()?;
     if ready.is_primary() {
         if !before.is_primary() {
             return Err(has_become_primary());
@@ -210,16 +212,16 @@ fn get_ready(
     }
     done.has_left_health_checks = true;
     done.warnings.extend(clients::send_away(&ready, arguments.grace));
-    course::refuse_if_interrupted()?;
+    invocation.refuse_if_interrupted()?;
     if check()?.is_primary() {
         return Err(has_become_primary());
     }
-    course::refuse_if_interrupted()
+    invocation.refuse_if_interrupted()
 }
 
 /// Returns false if an earlier run has done that.
 fn record(context: &Context, wish: &Drain) -> Result<bool, Error> {
-    let (fresh, limit) = (context.again()?, || context.options.deadline(10));
+    let (fresh, limit) = (context.again()?, || context.deadline(10));
     let members = fresh.glance()?.status;
     if let Some(gone) = drain::read(&fresh.snapshot.cib).filter(|it| members.member(it.node.as_str()).is_none()) {
         drain::remove(&gone.node, limit())?;
@@ -245,8 +247,8 @@ fn take_back(resources: &Resources, done: &Done, error: Error) -> Error {
         clients::let_in(resources);
     }
     // If the switchover goes on, the record tells a repetition to wait for it.
-    let is_left = done.has_recorded
-        && (error.exit == Exit::UnderWay || drain::remove(node, context.options.deadline(10)).is_err());
+    let is_left =
+        done.has_recorded && (error.exit == Exit::UnderWay || drain::remove(node, context.deadline(10)).is_err());
     if is_left {
         let exit = if error.exit == Exit::Refused { Exit::Attention } else { error.exit };
         return exit.because(format!("{error}; repeat the command, or: {} node return {node}", context.program()));
@@ -262,8 +264,8 @@ fn take_back(resources: &Resources, done: &Done, error: Error) -> Error {
 /// Other resources count too, since the machine is about to be rebooted.
 fn await_stop(context: &Context, node: &NodeName, wait: Duration) -> Result<(), Error> {
     let mut running = vec![context.definition.resource.clone()];
-    let has_stopped = course::follow(wait, || {
-        running = drain::active_on(&context.again()?.snapshot.cib, node, context.options.deadline(5))?;
+    let has_stopped = context.invocation.follow(wait, || {
+        running = drain::active_on(&context.again()?.snapshot.cib, node, context.deadline(5))?;
         Ok(running.is_empty())
     });
     if has_stopped {

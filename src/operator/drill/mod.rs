@@ -11,13 +11,15 @@ use serde_json::{Map, Value, json};
 
 use super::absence::{Examined, Handover, Resources};
 use super::change;
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::ignoring;
-use super::options::{Options, duration};
+use super::options::duration;
 use super::output::Tone;
 use super::pgbouncer::plan::Pausing;
 use crate::cluster::{drills, reports};
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
 use crate::policy::absence::IfPrimary;
 use crate::policy::drill::{Situation, risks_of_failover};
 use crate::sys::now;
@@ -49,12 +51,12 @@ pub(super) struct Arguments {
     yes: bool,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || drill(options, arguments))
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::IsDone, || drill(invocation, arguments))
 }
 
-fn drill(options: &Options, arguments: &Arguments) -> Outcome {
-    let (before, warnings) = check(options, arguments)?;
+fn drill(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let (before, warnings) = check(invocation, arguments)?;
     let (context, node) = (&before.named.context, before.node());
     let (out, is_primary) = (context.out, before.is_primary());
     if arguments.failover && !is_primary {
@@ -71,8 +73,8 @@ fn drill(options: &Options, arguments: &Arguments) -> Outcome {
         out.labelled(Tone::Plain, "plan  ", &plan);
         out.command("would: ", &format!("stonith_admin --reboot {node}"));
     } else {
-        course::begin(arguments.yes, &format!("{plan}?"), node.as_str())?;
-        let ready = get_ready(options, arguments, is_primary)?;
+        invocation.begin(arguments.yes, &format!("{plan}?"), node.as_str())?;
+        let ready = get_ready(invocation, arguments, is_primary)?;
         times = fence(&ready, arguments.wait)?;
         report(&ready, &times);
     }
@@ -85,8 +87,8 @@ fn drill(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 /// Returns the warnings too. A cluster with any issue would not show what the fencing has done.
-fn check(options: &Options, arguments: &Arguments) -> Result<(Resources, Vec<String>), Error> {
-    let resources = Resources::settled(options, &arguments.node)?;
+fn check(invocation: &Invocation, arguments: &Arguments) -> Result<(Resources, Vec<String>), Error> {
+    let resources = Resources::settled(invocation, &arguments.node)?;
     let situation = situation(&resources)?;
     situation.can_prove(&resources.named.member).map_err(refused)?;
     let mut warnings = vec![MISWIRED.to_owned()];
@@ -107,18 +109,18 @@ fn check(options: &Options, arguments: &Arguments) -> Result<(Resources, Vec<Str
 
 fn situation(resources: &Resources) -> Result<Situation, Error> {
     let Examined { context, facts, .. } = &resources.named;
-    let boots = reports::read_boots(&context.cluster, context.options.deadline(5))?;
+    let boots = reports::read_boots(&context.cluster, context.deadline(5))?;
     Ok(Situation { overview: facts.overview.clone(), boots })
 }
 
 /// Checks again, since the answer to the question may have taken long, and moves the primary if that was announced.
-fn get_ready(options: &Options, arguments: &Arguments, was_primary: bool) -> Result<Resources, Error> {
-    let check = || check(options, arguments).map(|(resources, _)| resources);
+fn get_ready(invocation: &Invocation, arguments: &Arguments, was_primary: bool) -> Result<Resources, Error> {
+    let check = || check(invocation, arguments).map(|(resources, _)| resources);
     let ready = check()?;
     if ready.is_primary() != was_primary {
         return Err(refused("the primary has changed meanwhile; repeat the command"));
     }
-    course::refuse_if_interrupted()?;
+    invocation.refuse_if_interrupted()?;
     if !was_primary || arguments.failover {
         return Ok(ready);
     }
@@ -138,8 +140,8 @@ fn fence(ready: &Resources, wait: Duration) -> Result<Times, Error> {
     let outcome = watch::fence(context, situation, node, wait);
     let today = Moment::from(now()).plain();
     let noted = match &outcome {
-        Ok(_) => drills::note(node, today.split(' ').next(), context.options.deadline(10)),
-        Err(error) if error.exit == Exit::Attention => drills::note(node, None, context.options.deadline(10)),
+        Ok(_) => drills::note(node, today.split(' ').next(), context.deadline(10)),
+        Err(error) if error.exit == Exit::Attention => drills::note(node, None, context.deadline(10)),
         Err(_) => Ok(()),
     };
     if let Err(error) = noted {

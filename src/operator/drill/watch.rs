@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use super::silence::{self, Silence};
 use crate::cluster::{drills, reports};
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
+use crate::operator::invocation::wait_for;
 use crate::policy::drill::{MAY_ANSWER, Progress, Situation, may_have_reset_itself};
 use crate::types::{NodeName, is_true, listed, span};
 
@@ -92,7 +92,7 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
         Watch { hindrance: None, context, before, node, silence, ordered: Instant::now(), times: Times::default() };
     match drills::fence(&context.snapshot.cib, node) {
         Ok(()) => watch.reach(Mark::Fenced),
-        Err(_) if course::is_interrupted() => return Err(watch.unfinished("may have been fenced")),
+        Err(_) if context.invocation.is_interrupted() => return Err(watch.unfinished("may have been fenced")),
         Err(error) => {
             // A device that hits the node that runs its agent never reports.
             if let Ok(Progress::OthersHit(others)) = watch.look() {
@@ -108,13 +108,13 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
     let mut progress = Progress::Away;
     let has_ended = |progress: &Progress| !matches!(progress, Progress::Away | Progress::Booted);
     // No interrupt may hide that the node still runs.
-    course::wait_for(2 * MAY_ANSWER, || {
+    wait_for(2 * MAY_ANSWER, || {
         progress = watch.look()?;
         Ok(has_ended(&progress) || watch.silence.since().is_some())
     });
     if !has_ended(&progress) {
         let mut told = None;
-        course::follow(wait, || {
+        context.invocation.follow(wait, || {
             progress = watch.look()?;
             let awaited = match progress {
                 Progress::Booted if watch.hindrance.is_some() => return Ok(true),
@@ -151,8 +151,8 @@ impl Watch<'_> {
 
     fn look(&mut self) -> Result<Progress, Error> {
         let context = self.context.again()?;
-        let boots = reports::read_boots(&context.cluster, context.options.deadline(5))?;
-        let overview = context.overview(context.options.deadline(5))?;
+        let boots = reports::read_boots(&context.cluster, context.deadline(5))?;
+        let overview = context.overview(context.deadline(5))?;
         let primary = overview.leader().map(|primary| &primary.name);
         if self.before.is_primary(self.node) && primary.is_some_and(|primary| primary != self.node) {
             self.reach(Mark::Promoted);

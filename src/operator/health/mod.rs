@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use super::error::{Exit, Outcome};
-use super::options::Options;
-use super::output::{Output, Tone};
+use super::output::Tone;
 use crate::instance::listener::Socket;
+use crate::operator::invocation::Invocation;
 use crate::policy::health::{Facts, Health, Wanted, judge, judge_draining};
 use crate::survey::monitoring::{health_facts, is_draining, is_standby_leader, primary_name};
 use crate::sys::{Deadline, in_time};
@@ -140,15 +140,15 @@ impl Check {
 }
 
 /// It is run as root or as the instance's system user.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    if options.resource.is_some() || options.cib.is_some() {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    if invocation.options.resource.is_some() || invocation.options.cib.is_some() {
         return Err(Exit::Usage.because("health reads no CIB, so it takes no -r or --cib; choose with --pgport"));
     }
-    let deadline = options.deadline(2);
+    let deadline = invocation.deadline(2);
     if arguments.http {
         return Ok(send(&respond(arguments, deadline)));
     }
-    let (out, check) = (Output::new(options), Check::make(arguments.socket(), arguments.wanted(), deadline));
+    let (out, check) = (invocation.out, Check::make(arguments.socket(), arguments.wanted(), deadline));
     if arguments.agent {
         return Ok(send(&check.without_details().for_haproxy()));
     }

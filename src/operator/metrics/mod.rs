@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
-use super::options::Options;
 use super::output::Tone;
 use super::site;
 use crate::cluster::{corosync, reports, zones};
 use crate::instance::{Following, Instance, Receiver, Sending};
+use crate::operator::invocation::Invocation;
 use crate::policy::lag::ReplayLags;
 use crate::survey::monitoring::{Readings, metrics};
 use crate::survey::snapshot::is_root;
@@ -35,14 +35,14 @@ pub struct Arguments {
 }
 
 /// After a failure the file is empty: old values would show a primary that may be none.
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    if options.cib.is_some() {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    if invocation.options.cib.is_some() {
         return Err(Exit::Usage.because("metrics are those of this node's server; leave out --cib"));
     }
     if !is_root() {
         return Err(Exit::Forbidden.because("only root can ask both the cluster and the server; use sudo"));
     }
-    let collected = collect(options, arguments.write.as_deref());
+    let collected = collect(invocation, arguments.write.as_deref());
     let text = collected.as_ref().map(|(context, all)| exposition(&context.definition.resource, all));
     let text = text.unwrap_or_default();
     if let Some(file) = &arguments.write {
@@ -50,21 +50,21 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         replace(file, &text).map_err(|error| Exit::Attention.because(failed(error)))?;
     }
     let (context, samples) = collected?;
-    if arguments.write.is_none() && !options.json {
+    if arguments.write.is_none() && !invocation.options.json {
         context.out.print(Tone::Plain, text.trim_end());
     }
     context.json("metrics", json!({"metrics": samples.iter().map(sample::json).collect::<Value>()}));
     Ok(Exit::Done)
 }
 
-fn collect(options: &Options, file: Option<&Path>) -> Result<(Context, Vec<Sample>), Error> {
-    let context = Context::to_look(options, options.deadline(3))?;
+fn collect(invocation: &Invocation, file: Option<&Path>) -> Result<(Context, Vec<Sample>), Error> {
+    let context = Context::to_look(invocation, invocation.deadline(3))?;
     let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
     let before = file.and_then(|file| written_before(file).ok()).unwrap_or_default();
     // These first, since they may take seconds, and the role must be fresh.
     let of_warnings = warnings::still_valid(&before, &context.definition.resource, now().into())
         .unwrap_or_else(|| warnings::compute(&context, instance.clone()));
-    let (readings, lags) = metrics(instance, options.deadline(3));
+    let (readings, lags) = metrics(instance, invocation.deadline(3));
     let mut samples = of_this_node(&readings, kept_bytes(&context));
     let of_site = site::report::gauges(&context).into_iter();
     samples.extend(of_site.map(|(name, help, value)| Sample { name, help, labels: Vec::new(), value }));
@@ -81,7 +81,7 @@ fn collect(options: &Options, file: Option<&Path>) -> Result<(Context, Vec<Sampl
 
 fn of_quorum_device(context: &Context) -> Option<Sample> {
     corosync::quorum_device()?;
-    let votes = corosync::votes(context.snapshot.here.as_ref()?, context.options.deadline(3))?;
+    let votes = corosync::votes(context.snapshot.here.as_ref()?, context.deadline(3))?;
     Some(Sample {
         name: "quorum_device_votes",
         help: "Whether the quorum device gives its vote to all nodes.",

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::sample::Sample;
 use crate::instance::Instance;
-use crate::operator::context::{Context, judge_all};
+use crate::operator::context::Context;
 use crate::policy::warnings::{Purpose, Readings};
 use crate::survey::monitoring::forewarnings;
 use crate::sys::now;
@@ -69,7 +69,7 @@ pub(super) fn still_valid(text: &str, resource: &str, now: Moment) -> Option<Vec
 /// Neither part fails the other, nor the command.
 pub(super) fn compute(context: &Context, instance: Instance) -> Vec<Sample> {
     let began = Moment::from(now());
-    let issues = context.facts(context.options.deadline(3)).map(|facts| judge_all(&facts).issues(&facts));
+    let issues = context.facts(context.deadline(3)).map(|facts| context.judge(&facts).issues(&facts));
     let mut counts = BTreeMap::new();
     for issue in issues.iter().flatten() {
         *counts.entry([issue.row.id, if issue.is_error() { "error" } else { "warning" }]).or_insert(0) += 1;
@@ -77,7 +77,7 @@ pub(super) fn compute(context: &Context, instance: Instance) -> Vec<Sample> {
     let mut samples: Vec<_> = counts.iter().map(|(labels, count)| ISSUE.sample(labels, *count)).collect();
     samples.push(KNOWN.sample(&[], issues.is_ok().into()));
     samples.push(TIME.sample(&[], began.0));
-    samples.extend(of_readings(&forewarnings(instance, context.options.deadline(3)), now().into()));
+    samples.extend(of_readings(&forewarnings(instance, context.deadline(3)), now().into()));
     samples
 }
 

@@ -9,7 +9,6 @@ use crate::cluster;
 use crate::instance::Instance;
 use crate::instance::pgbouncer::{self, ConsoleError};
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::output::{Output, Tone};
 use crate::policy::pgbouncer::{DRAIN, Handshake, Pause, Readiness, Target, Whereabouts, is_time_to_ask};
@@ -55,9 +54,10 @@ impl Hold {
             return Ok(None);
         }
         let mut resumer = record(context, plan)?;
-        let ready = end_logins(&mut resumer, plan);
+        let ready = end_logins(context, &mut resumer, plan);
         let (began, deadline) = (Instant::now(), Deadline::after(plan.longest));
-        let paused = ready.and_then(|()| pause_all(&mut resumer)).and_then(|()| course::refuse_if_interrupted());
+        let paused =
+            ready.and_then(|()| pause_all(&mut resumer)).and_then(|()| context.invocation.refuse_if_interrupted());
         if let Err(error) = paused {
             return Err(match resumer.resume() {
                 Ok(_) => error,
@@ -99,7 +99,7 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
             format!("clients will wait until Pacemaker is idle, since the virtual address gives no answer: {why}");
         context.out.labelled(Tone::Warning, "warn  ", &text);
     }
-    if !cluster::pgbouncer::create(cluster, &resumer.pause, context.options.deadline(5))? {
+    if !cluster::pgbouncer::create(cluster, &resumer.pause, context.deadline(5))? {
         let remove = cluster::pgbouncer::remove_command(cluster);
         return Err(refused_unchanged(format!("another command has just paused PgBouncer; if none has: {remove}")));
     }
@@ -112,7 +112,7 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
 
 /// Rule 5 of [`crate::policy::pgbouncer`]. Clients are still served. A PgBouncer that never stops logging in is paused
 /// regardless, since that harms at most the clients that arrive in the milliseconds after `RESUME`.
-fn end_logins(resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
+fn end_logins(context: &Context, resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
     let (instance, addresses) = (&resumer.instance, &plan.addresses);
     for (endpoint, size) in &plan.min_pool_sizes {
         resumer.lowered.push((endpoint.clone(), *size));
@@ -136,7 +136,7 @@ fn end_logins(resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
         }
     };
     let ready: Result<(), String> = each_concurrently(&plan.targets, await_one).into_iter().collect();
-    let ready = ready.map_err(refusal).and_then(|()| course::refuse_if_interrupted());
+    let ready = ready.map_err(refusal).and_then(|()| context.invocation.refuse_if_interrupted());
     if ready.is_err() {
         resumer.pause.targets.clear();
     }

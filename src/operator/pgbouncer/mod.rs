@@ -7,11 +7,15 @@ pub(super) mod plan;
 pub(super) mod reconnect;
 mod resume;
 
+use std::ffi::OsString;
+
 use clap::Parser;
 
 use super::context::Context;
 use super::error::{Exit, Outcome};
 use super::options::Options;
+use crate::operator::command_line::CommandLine;
+use crate::operator::invocation::Invocation;
 use crate::survey::overview;
 use crate::sys::{flush_log, start_log};
 use crate::types::LogFormat;
@@ -31,10 +35,11 @@ enum Task {
 }
 
 /// Nobody reads a worker's output, so it logs.
-pub(super) fn work() -> Outcome {
+pub(super) fn work(words: &[OsString]) -> Outcome {
     let usage = |_| Exit::Usage.because("pgbouncer is a parameter of the resource; see pgbaton-pgbouncer(7)");
-    let Arguments { options, task } = &Arguments::try_parse_from(std::env::args_os().skip(1)).map_err(usage)?;
-    let context = Context::to_look(options, options.deadline(5))?;
+    let Arguments { options, task } = Arguments::try_parse_from(words).map_err(usage)?;
+    let invocation = &Invocation::new(options, CommandLine::default());
+    let context = Context::to_look(invocation, invocation.deadline(5))?;
     let resource = context.definition.resource.as_str();
     let instance = overview::instance(context.snapshot.source, &context.definition);
     let instance = instance.map_err(|silence| Exit::Forbidden.because(silence.why()))?;

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use crate::cluster::{self, pgbouncer};
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::parameters::Endpoint;
@@ -58,7 +57,7 @@ impl PausePlan {
     /// It is empty without the parameter `pgbouncer`.
     pub(in crate::operator) fn make(context: &Context, seen: &Overview, pausing: Pausing) -> Result<Self, Error> {
         let Context { snapshot, definition, .. } = context;
-        let found = (pausing != Pausing::No).then(|| gather(snapshot, definition, context.options.deadline(5)));
+        let found = (pausing != Pausing::No).then(|| gather(snapshot, definition, context.deadline(5)));
         let Some(Poolers { addresses: moving, pause, answers }) = found.flatten() else { return Ok(Self::default()) };
         let runs = |id: &str| !seen.dependents().contains(&(id, None));
         let parts = cluster::address::of_primary(&snapshot.cib, definition);
@@ -123,7 +122,7 @@ pub(in crate::operator) fn await_end_of_pause(context: &Context) {
     if parameters.has_pgbouncer() && pgbouncer::read(cluster, &context.snapshot.cib.root).pause.is_some() {
         context.out.step("another command has paused PgBouncer; waiting for the end of that");
         let longest = parameters.pgbouncer_timeout().unwrap_or_default() + DRAIN;
-        course::follow(longest, || Ok(pgbouncer::query(cluster, context.options.deadline(5))?.pause.is_none()));
+        context.invocation.follow(longest, || Ok(pgbouncer::query(cluster, context.deadline(5))?.pause.is_none()));
     }
 }
 

@@ -9,7 +9,7 @@ use super::resume::{self, ANSWER};
 use crate::cluster;
 use crate::instance::{Instance, address, pgbouncer};
 use crate::operator::context::Context;
-use crate::operator::course::wait_for;
+use crate::operator::invocation::wait_for;
 use crate::parameters::Endpoint;
 use crate::policy::address::{ips, patience};
 use crate::policy::pgbouncer::{Access, Database, Pooler, QUICK_RETRY, Repair, Target};

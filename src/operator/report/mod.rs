@@ -13,9 +13,9 @@ use nix::unistd::gethostname;
 use serde_json::{Value, json};
 
 use super::error::{Error, Exit, Outcome};
-use super::options::Options;
-use super::output::{Output, Tone};
+use super::output::Tone;
 use super::time;
+use crate::operator::invocation::Invocation;
 use crate::survey::snapshot::is_root;
 use crate::sys::now;
 use crate::types::{Moment, parse_span, size};
@@ -57,14 +57,14 @@ fn earlier(text: &str) -> Result<Moment, &'static str> {
     time.map(Moment::from).ok_or("give a time like '2027-01-10 02:00', 'yesterday 23:00' or 2h")
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    if options.cib.is_some() {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    if invocation.options.cib.is_some() {
         return Err(Exit::Usage.because("a report is about this node and its own CIB; leave out --cib"));
     }
     if !is_root() {
         return Err(Exit::Forbidden.because("only root can read the logs and the instance; use sudo"));
     }
-    let (out, at) = (Output::new(options), Moment::from(now()));
+    let (out, at) = (invocation.out, Moment::from(now()));
     let until = arguments.until.unwrap_or(at);
     let since = arguments.since.unwrap_or(Moment(until.0.saturating_sub(6 * HOUR)));
     if since > until {
@@ -82,7 +82,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         (_, true) => ServerLog::Full,
         _ => ServerLog::OwnMessages,
     };
-    let report = Report::gather(options, since..=until, server_log)?;
+    let report = Report::gather(invocation, since..=until, server_log)?;
     let readme = report.readme(&node, at);
     let files: Vec<_> = [("README.txt", &readme)].into_iter().chain(report.files()).collect();
     if arguments.print {

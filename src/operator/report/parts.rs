@@ -9,7 +9,7 @@ use crate::cluster::redaction;
 use crate::instance::Instance;
 use crate::instance::files::{control, translations};
 use crate::operator::error::{Error, Exit};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::policy::log_time::Calendar;
 use crate::policy::overview::facts::Source;
 use crate::policy::secrets::Secrets;
@@ -49,7 +49,7 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn gather(
-        options: &Options,
+        invocation: &Invocation,
         times: RangeInclusive<Moment>,
         server_log: ServerLog,
     ) -> Result<Self, Error> {
@@ -61,7 +61,7 @@ impl Report {
             server_log,
             secrets: Secrets::default(),
         };
-        let cib = report.add_cib(options);
+        let cib = report.add_cib(invocation);
         let mut instances = Vec::new();
         if let Some(cib) = &cib {
             // A password of a resource that is not meant may still be in the logs.
@@ -72,7 +72,7 @@ impl Report {
                 .filter_map(|id| instance_of(cib, id))
                 .collect();
             instances.iter().for_each(|(_, instance)| report.learn_passwords(instance));
-            if let Some(name) = options.named_resource() {
+            if let Some(name) = invocation.options.named_resource() {
                 instances
                     .retain(|(id, _)| cib.definition(id).is_some_and(|it| it.resource == name || it.clone == name));
                 if instances.is_empty() {
@@ -129,10 +129,10 @@ impl Report {
         )
     }
 
-    fn add_cib(&mut self, options: &Options) -> Option<Cib> {
+    fn add_cib(&mut self, invocation: &Invocation) -> Option<Cib> {
         // Pacemaker may hang rather than be down.
-        let on_disk = || Snapshot::take(Some(ON_DISK.as_ref()), options.deadline(5));
-        match Snapshot::take(None, options.deadline(5)).or_else(|why| on_disk().or(Err(why))) {
+        let on_disk = || Snapshot::take(Some(ON_DISK.as_ref()), invocation.deadline(5));
+        match Snapshot::take(None, invocation.deadline(5)).or_else(|why| on_disk().or(Err(why))) {
             Ok(Snapshot { cib, source, .. }) => {
                 if source != Source::Live {
                     self.gaps

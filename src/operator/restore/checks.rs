@@ -83,16 +83,16 @@ fn as_read_by_server(run: &Run<'_>, text: &str) -> Option<ZonedTime> {
     if !time::is_for_server(text) {
         return None;
     }
-    let overview = run.context.overview(run.context.options.deadline(5)).ok()?;
+    let overview = run.context.overview(run.context.deadline(5)).ok()?;
     let member = overview.status.members.iter().find(|member| overview.server(&member.name).is_some())?;
     let query = format!("select extract(epoch from E{}::timestamptz) as seconds", quoted(text));
-    let (_, answer) = ask(&overview, &[member], &[query], run.context.options.deadline(5)).pop()?;
+    let (_, answer) = ask(&overview, &[member], &[query], run.context.deadline(5)).pop()?;
     time::earlier(&format!("@{}", answer.ok()?.text("seconds")?), None)
 }
 
 /// Refuses a target that the cluster has never reached, and warns of what the other nodes are in for.
 pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(), Error> {
-    let overview = run.context.overview(run.context.options.deadline(5))?;
+    let overview = run.context.overview(run.context.deadline(5))?;
     check_timeline(run, &overview)?;
     let end = overview.primary().and_then(|it| overview.server(&it.name)).map(|server| server.position.end);
     if let (Target::Lsn(lsn), Some(end), None) = (target, end, run.arguments.timeline) {
@@ -118,7 +118,7 @@ pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(),
 fn warn_of_what_goes_back(run: &Run<'_>, overview: &Overview) {
     run.context.out.say("Roles and passwords go back too, also those of replication.");
     let statements = [portrait::LOGICAL_SLOTS, SCHEDULERS].map(str::to_owned);
-    let asked = ask(overview, &Vec::from_iter(overview.primary()), &statements, run.context.options.deadline(5)).pop();
+    let asked = ask(overview, &Vec::from_iter(overview.primary()), &statements, run.context.deadline(5)).pop();
     let Some((_, Ok(answer))) = asked else { return };
     let slots = answer.all("logical_slot").join(", ");
     if !slots.is_empty() {
@@ -144,7 +144,7 @@ fn check_timeline(run: &Run<'_>, overview: &Overview) -> Result<(), Error> {
 /// Fetches the last segment that the primary has archived.
 fn check_archive(run: &Run<'_>, overview: &Overview) -> Result<(), Error> {
     let Some(primary) = overview.primary() else { return Ok(()) };
-    let answer = ask(overview, &[primary], &[ARCHIVER.to_owned()], run.context.options.deadline(5)).pop();
+    let answer = ask(overview, &[primary], &[ARCHIVER.to_owned()], run.context.deadline(5)).pop();
     let Some((node, Ok(answer))) = answer else { return Ok(()) };
     let named = |column| answer.text(column).filter(|name| !name.is_empty());
     if let Some(name) = named("failed").filter(|_| node != run.node) {
@@ -168,10 +168,10 @@ fn check_archive(run: &Run<'_>, overview: &Overview) -> Result<(), Error> {
 
 /// PostgreSQL finds a time only if a transaction has ended after it. The shutdown archives this one.
 pub(super) fn make_reachable(run: &Run<'_>, target: &Target) {
-    let Ok(overview) = run.context.overview(run.context.options.deadline(5)) else { return };
+    let Ok(overview) = run.context.overview(run.context.deadline(5)) else { return };
     if let (Target::Time(_), Some(primary)) = (target, overview.primary()) {
         let commit = ["select set_config('synchronous_commit', 'local', true), txid_current()".to_owned()];
-        drop(ask(&overview, &[primary], &commit, run.context.options.deadline(5)));
+        drop(ask(&overview, &[primary], &commit, run.context.deadline(5)));
     }
 }
 

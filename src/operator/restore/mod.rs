@@ -11,19 +11,20 @@ pub use arguments::Arguments;
 use run::Run;
 
 use super::context::Context;
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused, refused_unchanged};
-use super::options::Options;
 use super::output::Tone;
 use crate::cluster::{held, promotion_history};
 use crate::instance::restore::ahead::{self, Fetched};
 use crate::instance::restore::{self, Recovered, Restore, Sources, Wish};
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
 use crate::policy::restore::Target;
 use crate::types::{Promotion, Record, Succession};
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || {
-        let run = Run::look(options, arguments)?;
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::IsDone, || {
+        let run = Run::look(invocation, arguments)?;
         match checks::target(&run)? {
             Some(target) => recover(&run, target),
             None if arguments.step.accept => accept(&run),
@@ -48,7 +49,7 @@ fn recover(run: &Run<'_>, target: Target) -> Outcome {
         return Ok(outline::show(run, &outline::to_recover(run, &target, command)));
     }
     let question = format!("Stop the database on all nodes, and recover a backup on {node} to {target}?");
-    course::begin(run.arguments.yes, &question, node.as_str())?;
+    run.context.invocation.begin(run.arguments.yes, &question, node.as_str())?;
 
     checks::make_reachable(run, &target);
     let (wish, say) = (run.wish(&target, command)?, |text: &str| out.step(text));
@@ -86,7 +87,7 @@ fn fetch_ahead(run: &Run<'_>, wish: &Wish, command: &str) -> Result<Option<Fetch
     match ahead::fetch(&run.instance, wish, command, &|text| run.context.out.step(text), &mut hold) {
         Ok(fetched) => Ok(Some(fetched)),
         Err(why) if is_held => Err(run.unfinished(why)),
-        Err(why) if course::is_interrupted() => Err(refused_unchanged(why)),
+        Err(why) if run.context.invocation.is_interrupted() => Err(refused_unchanged(why)),
         Err(why) => Err(refused_unchanged(format!("{why}; check the target, or choose a backup with --command"))),
     }
 }
@@ -104,12 +105,17 @@ fn missed(run: &Run<'_>, target: &Target, last_commit: Option<String>) -> Error 
 }
 
 fn accept(run: &Run<'_>) -> Outcome {
-    let (Context { out, cluster, options, .. }, node) = (&run.context, &run.node);
+    let (Context { out, cluster, invocation, .. }, node) = (&run.context, &run.node);
     run.check()?;
     if run.state.is_none() && run.accepted_on() == Some(node.as_str()) {
         return match run.arguments.dry_run {
             true => Ok(outline::show(run, &[outline::to_start(run)])),
-            false => course::begin_unasked().and_then(|()| run.start_all()).map(|()| run.done("accepted", None)),
+            false => run
+                .context
+                .invocation
+                .begin_unasked()
+                .and_then(|()| run.start_all())
+                .map(|()| run.done("accepted", None)),
         };
     }
     let Some(state) = run.state.as_ref().filter(|state| state.has_reached_target()) else {
@@ -121,7 +127,7 @@ fn accept(run: &Run<'_>) -> Outcome {
     }
     checks::warn_of_early_end(run, &state.wish);
     let question = format!("Give up all that was written after {}, on all nodes?", state.wish.target);
-    course::begin(run.arguments.yes, &question, node.as_str())?;
+    run.context.invocation.begin(run.arguments.yes, &question, node.as_str())?;
 
     let say = |text: &str| out.step(text);
     let mut restore = Restore::open(&run.instance, None, &say).map_err(refused)?;
@@ -135,7 +141,7 @@ fn accept(run: &Run<'_>) -> Outcome {
     if !held::await_on_disk(&record.to_string()) {
         return Err(Exit::Attention.because("Pacemaker has not written the CIB to this node's disk; try again"));
     }
-    held::sweep(cluster, options.deadline(10)).map_err(|why| run.unfinished(why))?;
+    held::sweep(cluster, invocation.deadline(10)).map_err(|why| run.unfinished(why))?;
     enter_in_history(run, &record, &state.wish.target);
     restore.finish(&record).map_err(|why| run.unfinished(why))?;
     if !restore::archive_new_timeline(&run.instance, &run.context.definition.resource) {
@@ -148,7 +154,7 @@ fn accept(run: &Run<'_>) -> Outcome {
 
 /// Only people read that, so a failure does not hold up the restore.
 fn enter_in_history(run: &Run<'_>, record: &Record, target: &Target) {
-    let (Context { cluster, options, out, .. }, last) = (&run.context, record.history.last());
+    let (Context { cluster, invocation, out, .. }, last) = (&run.context, record.history.last());
     let entry = Promotion {
         timeline: last.timeline,
         node: run.node.clone(),
@@ -160,9 +166,9 @@ fn enter_in_history(run: &Run<'_>, record: &Record, target: &Target) {
         who: Some(run.context.who()),
         why: Some(format!("to {target}")),
     };
-    let found = promotion_history::read(cluster, &run.node, &run.node, options.deadline(5));
+    let found = promotion_history::read(cluster, &run.node, &run.node, invocation.deadline(5));
     let written =
-        found.and_then(|it| promotion_history::write_with_record(cluster, &it, &entry, record, options.deadline(5)));
+        found.and_then(|it| promotion_history::write_with_record(cluster, &it, &entry, record, invocation.deadline(5)));
     if let Err(error) = written {
         out.labelled(Tone::Warning, "warn  ", &format!("the restore is missing in the history: {error}"));
     }
@@ -190,7 +196,11 @@ fn cancel(run: &Run<'_>) -> Outcome {
     if run.arguments.dry_run {
         return Ok(outline::show(run, &outline::to_cancel(run)));
     }
-    course::begin(run.arguments.yes, "Remove what was restored, and go on with the old data?", run.node.as_str())?;
+    run.context.invocation.begin(
+        run.arguments.yes,
+        "Remove what was restored, and go on with the old data?",
+        run.node.as_str(),
+    )?;
     if run.again()?.state.is_some() {
         let restore = Restore::open(&run.instance, None, &|_| ()).map_err(refused)?;
         run.again()?.refuse_accepted()?;

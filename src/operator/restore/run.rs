@@ -8,9 +8,8 @@ use crate::instance::Instance;
 use crate::instance::files::promise;
 use crate::instance::restore::{self, Restore, State, Wish};
 use crate::operator::context::Context;
-use crate::operator::course::{self};
 use crate::operator::error::{Error, Exit, refused};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::operator::{change, held};
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
@@ -32,15 +31,15 @@ pub(super) struct Run<'a> {
 /// The highest timeline that any node is known to have created or reserved.
 fn used_timeline(run: &Run<'_>) -> Result<Timeline, Error> {
     let durable = &run.overview.durable;
-    let reserved = reserved::highest(&run.context.cluster, run.context.options.deadline(5))?;
+    let reserved = reserved::highest(&run.context.cluster, run.context.deadline(5))?;
     let left = durable.final_positions.iter().map(|(_, at, _)| at.timeline).max();
     let all = [reserved, left, durable.highest_timeline(), promise::promised_timeline(&run.instance)];
     Ok(all.into_iter().flatten().max().unwrap_or(Timeline(1)))
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn look(options: &Options, arguments: &'a Arguments) -> Result<Self, Error> {
-        let context = Context::to_change(options)?;
+    pub(super) fn look(invocation: &Invocation, arguments: &'a Arguments) -> Result<Self, Error> {
+        let context = Context::to_change(invocation)?;
         let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
         let node = context.snapshot.here.clone().ok_or_else(|| refused("Pacemaker does not tell this node's name"))?;
         let (overview, state) = (context.glance()?, restore::state(&instance).map_err(refused)?);
@@ -48,7 +47,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn again(&self) -> Result<Self, Error> {
-        Self::look(&self.context.options, self.arguments)
+        Self::look(&self.context.invocation, self.arguments)
     }
 
     /// The node for whose restore the cluster is stopped.
@@ -109,13 +108,13 @@ impl<'a> Run<'a> {
 
     /// Stops the server, and replaces the records.
     pub(super) fn commit(&self, restore: &mut Restore<'_>) -> Result<Record, Error> {
-        let (Context { out, cluster, options, .. }, durable) = (&self.context, &self.overview.durable);
+        let (Context { out, cluster, invocation, .. }, durable) = (&self.context, &self.overview.durable);
         let record = restore.close(used_timeline(self)?, &self.node)?;
         let now = self.again()?;
         if !now.is_stopped() || now.overview.durable.record != durable.record {
             return Err(refused("the resource was started meanwhile"));
         }
-        in_cib::accept(cluster, &now.context.snapshot.cib, &record, now.is_synchronous(), options.deadline(10))?;
+        in_cib::accept(cluster, &now.context.snapshot.cib, &record, now.is_synchronous(), invocation.deadline(10))?;
         let last = record.history.last();
         out.step(&format!("the records are replaced: timeline {} begins at {}", last.timeline, last.begin));
         Ok(record)
@@ -137,7 +136,7 @@ impl<'a> Run<'a> {
         if self.holder() != Some(self.node.as_str()) {
             self.context.out.step("having Pacemaker stop all instances");
         }
-        Ok(in_cib::hold(&self.context.cluster, &self.node, self.context.options.deadline(10))?)
+        Ok(in_cib::hold(&self.context.cluster, &self.node, self.context.deadline(10))?)
     }
 
     /// Returns the cluster once no instance runs.
@@ -147,7 +146,7 @@ impl<'a> Run<'a> {
         let is_held = now.holder() == Some(self.node.as_str());
         now.hold().map_err(|why| if is_held { self.unfinished(why) } else { why })?;
         let is_at_rest = || Ok(self.again()?.is_stopped() && change::settled(&self.context).is_ok());
-        course::follow(self.arguments.wait, is_at_rest);
+        self.context.invocation.follow(self.arguments.wait, is_at_rest);
         let now = self.again().map_err(|why| self.unfinished(why))?;
         if now.is_stopped() {
             Ok(now)
@@ -157,7 +156,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn start_all(&self) -> Result<(), Error> {
-        let release = || in_cib::release(&self.context.cluster, self.context.options.deadline(10));
+        let release = || in_cib::release(&self.context.cluster, self.context.deadline(10));
         let started = held::start_all(&self.context, &self.again()?.overview, release, self.arguments.wait)?;
         started.or_under_way("the restore has ended")
     }

@@ -15,9 +15,10 @@ use super::{sbd, standbys};
 use crate::instance::Instance;
 use crate::instance::server::upstream;
 use crate::operator::context::Context;
-use crate::operator::course::Reach;
 use crate::operator::error::{Error, Outcome, refused};
-use crate::operator::options::{Options, duration};
+use crate::operator::invocation::Invocation;
+use crate::operator::options::duration;
+use crate::operator::turn::Reach;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::setup::configuration::joining_slot;
@@ -48,11 +49,11 @@ pub(super) struct Arguments {
     consent: Consent,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    Runner::command(options, Reach::Cluster, arguments.consent, "node-add", |runner| {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    Runner::command(invocation, Reach::Cluster, arguments.consent, "node-add", |runner| {
         let (node, nodes) = (&arguments.node, std::slice::from_ref(&arguments.node));
-        let context = Context::to_change(options)?;
-        let overview = context.overview(options.deadline(10))?;
+        let context = Context::to_change(invocation)?;
+        let overview = context.overview(invocation.deadline(10))?;
         let here = overview.here.as_ref().ok_or_else(|| refused("this node's name is not known; try another node"))?;
         permit_change(&overview, &context.findings(&overview), nodes).map_err(refused)?;
         let (members, clone) = (stack::configured()?, &context.definition.clone);
@@ -77,7 +78,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
                 check_votes(runner, size)?;
             }
             let devices = arguments.fence.check(runner, cib, nodes, circumstances)?;
-            let stack = arguments.tool.check(here, nodes)?.with_links(&arguments.links, nodes)?;
+            let stack = arguments.tool.check(runner, here, nodes)?.with_links(&arguments.links, nodes)?;
             stack.check_ssh()?;
             stack.check_equipment(nodes, equipment)?;
             devices.create(runner)?;
@@ -91,7 +92,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
                     "{node} is a node already; start it, or to replace it first: pgbaton node remove {node}"
                 )));
             }
-            arguments.tool.check(here, &[])?.start(runner, nodes, equipment)?;
+            arguments.tool.check(runner, here, &[])?.start(runner, nodes, equipment)?;
         } else {
             // The administrator may have had it join.
             arguments.fence.check(runner, cib, nodes, circumstances)?.create(runner)?;
@@ -100,7 +101,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             let set = ["--node", node.as_str(), "--name", &attribute, "--update", zone];
             runner.run(&format!("put {node} in its zone"), Call::of("crm_attribute --type nodes").args(set))?;
         }
-        standbys::admit(runner, &context.options, clone, (nodes, follows_other_site(&overview)), arguments.wait)?;
+        standbys::admit(runner, &context.invocation, clone, (nodes, follows_other_site(&overview)), arguments.wait)?;
         Ok(format!("{node} streams. Next, on that node: {} doctor", context.program()))
     })
 }

@@ -22,9 +22,10 @@ use super::{existing, sbd, standbys, takeover};
 use crate::cluster::address::ips_of_primary;
 use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
-use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
-use crate::operator::options::{Options, duration};
+use crate::operator::invocation::Invocation;
+use crate::operator::options::duration;
+use crate::operator::turn::Reach;
 use crate::policy::listening;
 use crate::policy::setup::commits::Commits;
 use crate::policy::setup::configuration::FOR_SEVERAL_HOSTS;
@@ -99,11 +100,11 @@ struct Plan<'a> {
     mode: SyncMode,
 }
 
-pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let resource = options.named_resource().unwrap_or_else(|| "pgsql".to_owned());
-    let (options, nodes) = (&Options { resource: Some(resource.clone()), ..options.clone() }, &arguments.nodes);
+pub(in crate::operator) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let resource = invocation.options.named_resource().unwrap_or_else(|| "pgsql".to_owned());
+    let (invocation, nodes) = (&invocation.for_resource(&resource), &arguments.nodes);
     check_names(&resource, nodes)?;
-    Runner::command(options, Reach::Cluster, arguments.consent, "create", |runner| {
+    Runner::command(invocation, Reach::Cluster, arguments.consent, "create", |runner| {
         let first = &First::find(arguments, &resource)?;
         if !nodes.contains(&first.name) {
             let here = &first.name;
@@ -117,7 +118,7 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         let cib = existing::running_cluster(runner, &arguments.tool, &first.name, foundation)?;
         let (is_paused, mode) = match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
             Some(cib) => {
-                go_on(runner, options, arguments, (cib, &resource), first)?;
+                go_on(runner, invocation, arguments, (cib, &resource), first)?;
                 if !foundation.is_empty() {
                     add_fencing(runner, arguments, cib, &first.name, foundation)?;
                 }
@@ -129,7 +130,7 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
                     takeover::end_pause(runner, &resource)?;
                     is_paused = false;
                 }
-                standbys::await_server(runner, options, &first.name, arguments.wait)?;
+                standbys::await_server(runner, invocation, &first.name, arguments.wait)?;
                 (is_paused, commits::written(&definition))
             }
             None => {
@@ -141,10 +142,10 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         };
         if is_paused {
             Manager::check_absent(&first.server)?;
-            takeover::finish(runner, options, &first.server, mode, &first.name, &first.streaming(nodes)?)?;
+            takeover::finish(runner, invocation, &first.server, mode, &first.name, &first.streaming(nodes)?)?;
         }
         let awaited: Vec<_> = nodes.iter().filter(|node| first.follows || **node != first.name).cloned().collect();
-        standbys::admit(runner, options, &format!("{resource}-clone"), (&awaited, first.follows), arguments.wait)?;
+        standbys::admit(runner, invocation, &format!("{resource}-clone"), (&awaited, first.follows), arguments.wait)?;
         if let Some(other) = first.other_site().filter(|_| first.follows) {
             other.drop_slots(runner, nodes)?;
         }
@@ -259,7 +260,7 @@ fn add_fencing(
 ) -> Result<(), Error> {
     let members = existing::check(cib, here)?;
     let devices = arguments.fence.check(runner, cib, &members, circumstances(foundation))?;
-    existing::complete(runner, &arguments.tool.check(here, &[])?, cib, &members, foundation)?;
+    existing::complete(runner, &arguments.tool.check(runner, here, &[])?, cib, &members, foundation)?;
     devices.create(runner)?;
     resources::set_property(runner, cib, "stonith-enabled", "true")
 }
@@ -267,7 +268,7 @@ fn add_fencing(
 /// A second run finishes the first, or gives the cluster another site.
 fn go_on(
     runner: &Runner,
-    options: &Options,
+    invocation: &Invocation,
     arguments: &Arguments,
     (cib, resource): (&Cib, &str),
     first: &First,
@@ -291,7 +292,7 @@ fn go_on(
     }
     match (first.layout, value("other_site")) {
         (Layout::Site(ours, theirs), None) => {
-            site::convert(runner, options, ours, &Other::new(&first.server, theirs, &first.conninfo))
+            site::convert(runner, invocation, ours, &Other::new(&first.server, theirs, &first.conninfo))
         }
         (Layout::Site(_, theirs), Some(set)) if set != theirs.to_string() => {
             Err(refused(format!("{resource} exists with other_site={set}; see pgbaton-sites(7)")))
@@ -398,7 +399,7 @@ impl<'a> Plan<'a> {
             check_database(first, arguments)?;
         }
         validate(here, &parameters)?;
-        let stack = arguments.tool.check(here, &new)?.with_links(&arguments.links, &new)?;
+        let stack = arguments.tool.check(runner, here, &new)?.with_links(&arguments.links, &new)?;
         stack.check_equipment(&new, foundation.equipment())?;
         // Remote nodes are only in the status.
         let known = cib.root.at("status/node_state").into_iter().filter_map(|it| it.get("uname").parse().ok());

@@ -25,7 +25,7 @@ pub(super) fn running_cluster(
     let is_unused = machine::saved_cib().is_none_or(|cib| cib.root.all("primitive").is_empty());
     let is_whole = || Cib::query(soon()).is_ok_and(|cib| stack::absent(&cib, &members).is_ok_and(|it| it.is_empty()));
     if is_unused && !runner.is_dry() && !is_whole() {
-        let stack = tool.check(here, &[])?;
+        let stack = tool.check(runner, here, &[])?;
         // The start may have failed for the options of an earlier run.
         if !foundation.is_empty() {
             stack.check_equipment(&members, foundation.equipment())?;
@@ -39,7 +39,7 @@ pub(super) fn running_cluster(
     let down = |_| Exit::NoCluster.because("this node has a cluster, which does not run; start it on all nodes");
     let cib = Cib::query(soon()).map_err(down)?;
     if !foundation.is_under(&cib)? {
-        let (stack, by_hand) = (tool.check(here, &[])?, &runner.dry());
+        let (stack, by_hand) = (tool.check(runner, here, &[])?, &runner.dry());
         stack.check_equipment(&members, foundation.equipment())?;
         let timeout = resources::name_in_use(&cib, WATCHDOG_TIMEOUT);
         if foundation.sbd.is_some() && cib.property(&timeout).is_some() {

@@ -11,6 +11,7 @@ use super::machine::{self, Belonging, has_program};
 use super::runner::soon;
 use super::secrets;
 use crate::operator::error::{Error, refused};
+use crate::operator::invocation::Invocation;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::corosync::{KEY, uses_key};
 use crate::sys::{MemoryFile, Program};
@@ -30,7 +31,12 @@ pub(super) struct FencePassword {
 
 impl FencePassword {
     /// Reads it if an agent with this metadata needs one for a device with these options.
-    pub(super) fn of(agent: &str, metadata: &str, options: &[&Pairs]) -> Result<Option<Self>, Error> {
+    pub(super) fn of(
+        invocation: &Invocation,
+        agent: &str,
+        metadata: &str,
+        options: &[&Pairs],
+    ) -> Result<Option<Self>, Error> {
         let has = |names: &[&str], given: &Pairs| names.iter().any(|name| given.contains_key(*name));
         let needs_one = |given: &&Pairs| {
             let logs_in = has(&["username", "login"], given) && !has(&["identity_file"], given);
@@ -50,7 +56,7 @@ impl FencePassword {
             return Ok(None);
         };
         check_key()?;
-        Ok(Some(FencePassword { text: secrets::FENCE.read()?, plain_option, script_option }))
+        Ok(Some(FencePassword { text: secrets::FENCE.read(invocation)?, plain_option, script_option }))
     }
 
     /// In base64. A new cluster has its key only once it is formed.

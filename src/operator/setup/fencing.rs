@@ -6,7 +6,6 @@ use super::resources::{self, Addition, RECOVERY, ban, monitored, set};
 use super::runner::{Call, Runner, soon};
 use super::{sbd, secrets};
 use crate::cluster::cib::Cib;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::secrets::is_secret;
@@ -176,7 +175,7 @@ impl Fence {
             )));
         }
         let options: Vec<_> = new.options.iter().map(|(_, options)| options).collect();
-        new.password = FencePassword::of(agent, &metadata, &options)?;
+        new.password = FencePassword::of(&runner.invocation, agent, &metadata, &options)?;
         new.check_distinct(cib, &metadata)?;
         let password = new.password.as_ref().map(|it| (it.plain_option, it.text.as_str()));
         new.try_out(runner, password)?;
@@ -330,7 +329,7 @@ impl NewDevices {
             let secret = self.password.as_ref().map(|it| it.text.as_str());
             let monitor = Call::in_path(&self.agent).secret_input(secret, |_| input.clone()).until(soon());
             if let Err(why) = monitor.execute(runner.out) {
-                course::refuse_if_interrupted()?;
+                runner.invocation.refuse_if_interrupted()?;
                 return Err(refused(format!(
                     "the fence device of {node} fails: {why}; correct --fence or the password"
                 )));

@@ -13,6 +13,7 @@ use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
 use crate::instance::files::entry;
 use crate::operator::error::{Error, refused};
+use crate::operator::invocation::Invocation;
 use crate::policy::setup::corosync;
 use crate::sys::{Deadline, Pace, Program, read_text, selinux};
 use crate::types::NodeName;
@@ -169,7 +170,7 @@ fn executable_for_all() -> Result<String, Error> {
 }
 
 impl Machine {
-    pub(super) fn check(name: Option<&NodeName>) -> Result<Self, Error> {
+    pub(super) fn check(invocation: &Invocation, name: Option<&NodeName>) -> Result<Self, Error> {
         const NEEDED: [&str; 5] = ["systemctl", "corosync", "pacemakerd", "cibadmin", "openssl"];
         if let Some(missing) = NEEDED.iter().find(|it| !has_program(it)) {
             return Err(refused(format!(
@@ -186,7 +187,7 @@ impl Machine {
         Ok(Machine {
             name,
             executable_for_entry: (!entry::is_usable()).then(executable_for_all).transpose()?,
-            password: (!is_member && has_program("pcs")).then(|| secrets::CLUSTER.choose()).transpose()?,
+            password: (!is_member && has_program("pcs")).then(|| secrets::CLUSTER.choose(invocation)).transpose()?,
         })
     }
 

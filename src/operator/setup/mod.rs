@@ -42,7 +42,7 @@ mod units;
 
 use super::drain::{self, comeback};
 use super::error::Outcome;
-use super::options::Options;
+use crate::operator::invocation::Invocation;
 
 /// Prepare, add, remove, drain or return a node
 #[derive(Debug, clap::Args)]
@@ -61,12 +61,12 @@ enum Action {
     Return(comeback::Arguments),
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     match &arguments.action {
-        Action::Prepare(arguments) => prepare::run(options, arguments),
-        Action::Add(arguments) => add::run(options, arguments),
-        Action::Remove(arguments) => remove::run(options, arguments),
-        Action::Drain(arguments) => drain::run(options, arguments),
-        Action::Return(arguments) => comeback::run(options, arguments),
+        Action::Prepare(arguments) => prepare::run(invocation, arguments),
+        Action::Add(arguments) => add::run(invocation, arguments),
+        Action::Remove(arguments) => remove::run(invocation, arguments),
+        Action::Drain(arguments) => drain::run(invocation, arguments),
+        Action::Return(arguments) => comeback::run(invocation, arguments),
     }
 }

@@ -12,10 +12,10 @@ use super::server::{Location, Server};
 use super::source::{Login, Source};
 use super::{copy, first, secrets, tls};
 use crate::instance::installation::not_installed;
-use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::operator::options::absolute;
+use crate::operator::turn::Reach;
 use crate::policy::setup::admission::OWN_NETWORKS;
 use crate::policy::setup::configuration::Encryption;
 use crate::types::NodeName;
@@ -74,8 +74,8 @@ fn role(text: &str) -> Result<String, &'static str> {
         .ok_or("give a name of lower-case letters, digits and underscores that is not reserved")
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    Runner::command(options, Reach::Node, arguments.consent, "node-prepare", |runner| match &arguments.from {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    Runner::command(invocation, Reach::Node, arguments.consent, "node-prepare", |runner| match &arguments.from {
         Some(host) => prepare_copy(runner, arguments, host.as_str()),
         None if arguments.address.is_some() || arguments.no_address => prepare_first(runner, arguments),
         None => Err(Exit::Usage.because("give --address or --no-address on the first node, and --from on the others")),
@@ -84,7 +84,10 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 
 fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error> {
     let Arguments { role, address, network, .. } = arguments;
-    let (machine, password) = (Machine::check(arguments.name.as_ref())?, &secrets::REPLICATION.choose()?);
+    let (machine, password) = (
+        Machine::check(&runner.invocation, arguments.name.as_ref())?,
+        &secrets::REPLICATION.choose(&runner.invocation)?,
+    );
     let (server, own_networks) = (arguments.location.find()?, [OWN_NETWORKS.to_owned()]);
     if !arguments.location.is_given() && !server.runs() {
         Manager::check_none_elsewhere(&server)?;
@@ -100,7 +103,8 @@ fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error
 
 fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<String, Error> {
     let Arguments { role, port, address, waldir, fetching, .. } = arguments;
-    let (machine, password) = (Machine::check(arguments.name.as_ref())?, secrets::REPLICATION.read()?);
+    let (machine, password) =
+        (Machine::check(&runner.invocation, arguments.name.as_ref())?, secrets::REPLICATION.read(&runner.invocation)?);
     let installed = arguments.location.installed()?;
     let client = Server::at(installed.last().cloned().ok_or_else(|| refused(not_installed(None)))?)?;
     let identity = arguments.tls.stage(&client.owner)?;

@@ -11,10 +11,11 @@ use super::{fencing, foundation, resources, standbys};
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, corosync, drain, members, scores};
 use crate::operator::context::Context;
-use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::ignoring;
-use crate::operator::options::{Options, duration};
+use crate::operator::invocation::Invocation;
+use crate::operator::options::duration;
+use crate::operator::turn::Reach;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
@@ -39,12 +40,12 @@ pub(super) struct Arguments {
     consent: Consent,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    Runner::command(options, Reach::Cluster, arguments.consent, "node-remove", |runner| {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    Runner::command(invocation, Reach::Cluster, arguments.consent, "node-remove", |runner| {
         let (nodes, names) = (&arguments.nodes, listed(&arguments.nodes, ", "));
-        let resources = each_resource(options)?;
+        let resources = each_resource(invocation)?;
         let permit = || -> Result<Vec<String>, Error> {
-            let judge = |resource: &Options| {
+            let judge = |resource: &Invocation| {
                 let context = Context::to_look(resource, resource.deadline(5))?.running()?;
                 let overview = context.overview(resource.deadline(5))?;
                 let has_silent_device = corosync::quorum_device().is_some() && foundation::missing_vote().is_some();
@@ -61,7 +62,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         }
         permit()?.iter().for_each(|warning| runner.warn(warning));
         let here = overview.here.as_ref().ok_or_else(|| refused("this node's name is not known; try another node"))?;
-        let stack = arguments.tool.check(here, &[])?;
+        let stack = arguments.tool.check(runner, here, &[])?;
         stack.check_ssh()?;
         runner.confirm(&format!("Remove {names} from the cluster?"))?;
         permit()?;
@@ -96,10 +97,10 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 /// A node leaves all of pgbaton's resources, whichever is named. There is at least one entry.
-fn each_resource(options: &Options) -> Result<Vec<Options>, Error> {
-    let of = |id: &&str| Options { resource: Some((*id).to_owned()), ..options.clone() };
+fn each_resource(invocation: &Invocation) -> Result<Vec<Invocation>, Error> {
+    let of = |id: &&str| invocation.for_resource(id);
     let all: Vec<_> = Cib::query(soon()).map(|cib| cib.resources().iter().map(of).collect()).unwrap_or_default();
-    if all.is_empty() { Context::to_change(options).map(|context| vec![context.options]) } else { Ok(all) }
+    if all.is_empty() { Context::to_change(invocation).map(|context| vec![context.invocation]) } else { Ok(all) }
 }
 
 /// A dead node that had finished joining: a copy under its name is that of its replacement.
@@ -114,7 +115,7 @@ fn slots_of(node: &NodeName) -> [String; 3] {
 }
 
 /// A name that Corosync does not know is a typing error, unless an interrupted command has left something of it.
-fn check_known(cib: &Cib, resources: &[Options], node: &NodeName) -> Result<(), Error> {
+fn check_known(cib: &Cib, resources: &[Invocation], node: &NodeName) -> Result<(), Error> {
     let mut is_known =
         members::nodes(soon())?.contains(node) || fencing::devices(cib).iter().any(|device| device.lists(node));
     for resource in resources {

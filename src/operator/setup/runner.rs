@@ -12,10 +12,12 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::secrets::HIDDEN;
-use crate::operator::course::{self, Reach, Repeated};
 use crate::operator::error::{Error, Exit, Outcome};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
 use crate::operator::output::{Output, Tone};
+use crate::operator::turn::Reach;
 use crate::policy::rejoin::speed::{Copied, Meter};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, since_boot, sync_filesystem_of};
@@ -190,6 +192,7 @@ pub(super) struct Consent {
 
 /// Takes the steps of one command.
 pub(super) struct Runner {
+    pub(super) invocation: Invocation,
     pub(super) out: Output,
     consent: Consent,
     steps: RefCell<Vec<Value>>,
@@ -201,28 +204,30 @@ pub(super) struct Runner {
 impl Runner {
     /// Runs a command, whose result is what to tell the user at the end.
     pub(super) fn command(
-        options: &Options,
+        invocation: &Invocation,
         reach: Reach,
         consent: Consent,
         name: &str,
         steps: impl FnOnce(&Runner) -> Result<String, Error>,
     ) -> Outcome {
-        if options.cib.is_some() {
+        if invocation.options.cib.is_some() {
             return Err(Exit::Usage.because("a saved CIB is only read; leave out --cib"));
         }
         if !is_root() {
             return Err(Exit::Forbidden.because("only root may set up nodes; use sudo"));
         }
-        course::take_within(reach, options, Repeated::IsDone, || Runner::run_steps(options, consent, name, steps))
+        one_at_a_time::run_within(reach, invocation, Repeated::IsDone, || {
+            Runner::run_steps(invocation, consent, name, steps)
+        })
     }
 
     fn run_steps(
-        options: &Options,
+        invocation: &Invocation,
         consent: Consent,
         name: &str,
         steps: impl FnOnce(&Runner) -> Result<String, Error>,
     ) -> Outcome {
-        let runner = Runner::new(Output::new(options), consent);
+        let runner = Runner::new(invocation, consent);
         let last = steps(&runner).map_err(|error| match error.exit {
             // That code promises that nothing was changed.
             Exit::Refused if !runner.is_dry() && !runner.steps.borrow().is_empty() => {
@@ -235,14 +240,21 @@ impl Runner {
         Ok(Exit::Done)
     }
 
-    fn new(out: Output, consent: Consent) -> Self {
+    fn new(invocation: &Invocation, consent: Consent) -> Self {
         let places = RefCell::new(["/etc", "/var/lib"].map(PathBuf::from).to_vec());
-        Runner { out, consent, steps: RefCell::default(), is_in_one_piece: Cell::new(false), places }
+        Runner {
+            invocation: invocation.clone(),
+            out: invocation.out,
+            consent,
+            steps: RefCell::default(),
+            is_in_one_piece: Cell::new(false),
+            places,
+        }
     }
 
     /// One that prints the steps for the user to take.
     pub(super) fn dry(&self) -> Self {
-        Runner::new(self.out, Consent { dry_run: true, yes: true })
+        Runner::new(&self.invocation, Consent { dry_run: true, yes: true })
     }
 
     /// Says that the steps also write there.
@@ -263,7 +275,7 @@ impl Runner {
     }
 
     pub(super) fn confirm(&self, question: &str) -> Result<(), Error> {
-        if self.is_dry() { Ok(()) } else { course::begin(self.consent.yes, question, "yes") }
+        if self.is_dry() { Ok(()) } else { self.invocation.begin(self.consent.yes, question, "yes") }
     }
 
     /// Takes steps between which an interrupt must not end the command.
@@ -279,11 +291,11 @@ impl Runner {
         if self.is_dry() {
             return Ok(());
         }
-        course::begin_unasked()?;
+        self.invocation.begin_unasked()?;
         if self.steps.borrow().is_empty() {
-            return course::refuse_if_interrupted();
+            return self.invocation.refuse_if_interrupted();
         }
-        if course::is_interrupted() && !self.is_in_one_piece.get() {
+        if self.invocation.is_interrupted() && !self.is_in_one_piece.get() {
             return Err(Exit::Attention.because(format!("interrupted before the step '{next}'; {AGAIN}")));
         }
         Ok(())
@@ -354,7 +366,7 @@ impl Runner {
                 Err(error) if matches!(error.exit, Exit::CannotTell | Exit::NoCluster) => error.message,
                 Err(error) => return Err(error),
             };
-            if end.has_passed() || course::is_interrupted() {
+            if end.has_passed() || self.invocation.is_interrupted() {
                 return Err(Exit::UnderWay.because(format!("{state}; see pgbaton status, and {AGAIN}")));
             }
             if report.has_passed() && state != shown {

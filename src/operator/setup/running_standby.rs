@@ -17,8 +17,8 @@ use super::source::{Description, Login, Source, dropping, finishing};
 use super::tls::{self, Certificate, Identity};
 use super::units;
 use crate::instance::address;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
+use crate::operator::invocation::wait_for;
 use crate::policy::listening;
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::setup::admission::own_beginnings;
@@ -217,7 +217,7 @@ impl Adoption<'_> {
             "SELECT pg_last_wal_replay_lsn() >= {received} OR EXISTS (SELECT FROM pg_stat_activity \
              WHERE backend_type = 'startup' AND wait_event = 'RecoveryWalStream')"
         );
-        Ok(course::wait_for(REPLAYING, || Ok(self.server.query(&sql)? == "t")))
+        Ok(wait_for(REPLAYING, || Ok(self.server.query(&sql)? == "t")))
     }
 
     fn check_commits(&self, stream: &Stream) -> Result<(), Error> {

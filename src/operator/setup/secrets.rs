@@ -2,8 +2,8 @@
 
 use std::io::{self, IsTerminal};
 
-use crate::operator::course;
 use crate::operator::error::{Error, Exit};
+use crate::operator::invocation::Invocation;
 use crate::operator::output::complain;
 
 /// What is printed in the place of one.
@@ -29,16 +29,16 @@ impl Password {
     }
 
     /// For a password that is in use, so that a typing error shows at once.
-    pub(super) fn read(self) -> Result<String, Error> {
-        self.get(|| self.ask(&format!("Password of {}: ", self.of)))
+    pub(super) fn read(self, invocation: &Invocation) -> Result<String, Error> {
+        self.get(|| self.ask(invocation, &format!("Password of {}: ", self.of)))
     }
 
     /// For one that is about to be set.
-    pub(super) fn choose(self) -> Result<String, Error> {
+    pub(super) fn choose(self, invocation: &Invocation) -> Result<String, Error> {
         self.get(|| {
             loop {
-                let text = self.ask(&format!("Password of {}: ", self.of))?;
-                if self.ask("Enter it again: ")? == text {
+                let text = self.ask(invocation, &format!("Password of {}: ", self.of))?;
+                if self.ask(invocation, "Enter it again: ")? == text {
                     return Ok(text);
                 }
                 complain("the passwords differ");
@@ -62,10 +62,10 @@ impl Password {
         Ok(text)
     }
 
-    fn ask(self, prompt: &str) -> Result<String, Error> {
-        course::before_question()?;
+    fn ask(self, invocation: &Invocation, prompt: &str) -> Result<String, Error> {
+        invocation.before_question()?;
         let typed = rpassword::prompt_password(prompt);
-        course::take_turn()?;
+        invocation.take_turn()?;
         typed.map_err(|error| Exit::Usage.because(format!("cannot ask for a password: {error}; set {}", self.variable)))
     }
 }

@@ -17,7 +17,6 @@ use crate::instance::process::processes;
 use crate::instance::psql::{self, Format};
 use crate::instance::server::upstream::SILENCE;
 use crate::instance::{Instance, unit};
-use crate::operator::course;
 use crate::operator::error::{Error, refused};
 use crate::operator::options::absolute;
 use crate::policy::overview::definition::Pairs;
@@ -225,7 +224,7 @@ impl Server {
     /// A unit of `Type=simple` counts as started at once. If the server never gets there, the next step says so.
     fn await_connections(&self, runner: &Runner) {
         let (launch, recovery) = (Deadline::after(Duration::from_secs(10)), Duration::from_secs(3600));
-        course::follow(recovery, || {
+        runner.invocation.follow(recovery, || {
             let (host, port) = self.socket();
             let probe = Program::new(self.instance.program("pg_isready")).owned_by(&self.owner);
             let is_ready = || probe.args(["-h", &host, "-p", &port.to_string()]).run(soon()).is_ok();

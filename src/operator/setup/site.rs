@@ -20,7 +20,7 @@ use crate::instance::files::{control, settings, shared_settings};
 use crate::operator::change;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, refused};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::policy::setup::configuration::{joining_slot, setting_line, without_lines};
 use crate::policy::setup::membership::permit_change;
 use crate::types::Element;
@@ -136,8 +136,13 @@ pub(super) fn grant_ticket(runner: &Runner, resource: &str) -> Result<(), Error>
 }
 
 /// Makes a running cluster the first of two sites. No server is restarted.
-pub(super) fn convert(runner: &Runner, options: &Options, address: IpAddr, other: &Other<'_>) -> Result<(), Error> {
-    let context = Context::to_change(options)?;
+pub(super) fn convert(
+    runner: &Runner,
+    invocation: &Invocation,
+    address: IpAddr,
+    other: &Other<'_>,
+) -> Result<(), Error> {
+    let context = Context::to_change(invocation)?;
     let (overview, definition, cib) = (context.overview(soon())?, &context.definition, &context.snapshot.cib);
     let (name, clone, text) = (&definition.resource, &definition.clone, address.to_string());
     permit_change(&overview, &context.findings(&overview), &[]).map_err(refused)?;

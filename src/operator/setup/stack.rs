@@ -42,7 +42,7 @@ pub(super) struct Stack {
 
 impl Choice {
     /// `new` are the nodes that are not in the cluster yet.
-    pub(super) fn check(&self, here: &NodeName, new: &[NodeName]) -> Result<Stack, Error> {
+    pub(super) fn check(&self, runner: &Runner, here: &NodeName, new: &[NodeName]) -> Result<Stack, Error> {
         let tool = self.tool.unwrap_or(if has_program("pcs") || !has_program("crm") { Tool::Pcs } else { Tool::Crmsh });
         let program = if tool == Tool::Pcs { "pcs" } else { "crm" };
         if !has_program(program) {
@@ -51,7 +51,8 @@ impl Choice {
         if tool == Tool::Crmsh {
             crmsh::check(here, new)?;
         }
-        let password = (tool == Tool::Pcs && !new.is_empty()).then(|| secrets::CLUSTER.read()).transpose()?;
+        let password =
+            (tool == Tool::Pcs && !new.is_empty()).then(|| secrets::CLUSTER.read(&runner.invocation)).transpose()?;
         Ok(Stack { tool, here: here.clone(), password, links: Links::default() })
     }
 }
@@ -120,7 +121,7 @@ impl Stack {
         let password = match &self.password {
             Some(password) => password.clone(),
             None if runner.is_dry() => return runner.run("log in to pcsd", auth),
-            None => secrets::CLUSTER.read()?,
+            None => secrets::CLUSTER.read(&runner.invocation)?,
         };
         runner.run("log in to pcsd", auth.secret_input(Some(&password), |it| format!("{it}\n")))
     }

@@ -7,10 +7,8 @@ use super::resources::{self, joining_ban};
 use super::runner::{Runner, soon};
 use super::server::Server;
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
-use crate::operator::options::Options;
-use crate::operator::output::Output;
+use crate::operator::invocation::Invocation;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
@@ -21,8 +19,8 @@ use crate::types::{Conninfo, NodeName, Role, listed, quoted, size};
 /// A standby that lacks no more has caught up, as for synchronous commits.
 const CLOSE: u64 = 16 << 20;
 
-pub(super) fn look(options: &Options) -> Result<Overview, Error> {
-    Context::to_look(options, options.deadline(5))?.running()?.overview(options.deadline(5))
+pub(super) fn look(invocation: &Invocation) -> Result<Overview, Error> {
+    Context::to_look(invocation, invocation.deadline(5))?.running()?.overview(invocation.deadline(5))
 }
 
 /// Refuses a node without a finished copy of `server`, the one on the node `first`.
@@ -49,7 +47,7 @@ pub(super) fn check_copy(server: &Server, first: &NodeName, conninfo: &Conninfo,
 /// there is no primary to compare with, so it only has to stream.
 pub(super) fn admit(
     runner: &Runner,
-    options: &Options,
+    invocation: &Invocation,
     clone: &str,
     (nodes, is_standby_site): (&[NodeName], bool),
     limit: Duration,
@@ -59,7 +57,7 @@ pub(super) fn admit(
         // In the order in which they are ready: one that fails must not keep the others from a failover.
         let mut ready = 0;
         runner.wait(&format!("{} has caught up", listed(&waiting, " or ")), end.remaining(), || {
-            let overview = look(options)?;
+            let overview = look(invocation)?;
             let states: Vec<_> = waiting.iter().map(|node| lack(&overview, node, is_standby_site)).collect();
             if let Some(found) = states.iter().position(Option::is_none) {
                 ready = found;
@@ -67,10 +65,10 @@ pub(super) fn admit(
             }
             check_starts(&overview, &waiting)?;
             // That may take an hour, and the node's ban tells other commands of it.
-            course::give_up_turn();
+            invocation.give_up_turn();
             Ok(Some(states.into_iter().flatten().collect::<Vec<_>>().join("; ")))
         })?;
-        course::await_turn(Output::new(options), end.remaining()).map_err(|error| {
+        invocation.await_turn(end.remaining()).map_err(|error| {
             Exit::UnderWay.because(format!(
                 "{} stays banned from promotion; repeat the command ({})",
                 waiting[ready], error.message
@@ -80,16 +78,21 @@ pub(super) fn admit(
         let path = format!("//rsc_location[@id=\"{}\"]", joining_ban(clone, &node).get("id"));
         runner.in_one_piece(|| {
             runner.run(&format!("let {node} be promoted"), resources::delete(&path))?;
-            drop_slots(runner, options, &[joining_slot(&node)])
+            drop_slots(runner, invocation, &[joining_slot(&node)])
         })?;
     }
     Ok(())
 }
 
 /// Waits for a node's server, if Pacemaker is about to start it. The slots of the copies can be dropped only while it runs.
-pub(super) fn await_server(runner: &Runner, options: &Options, node: &NodeName, limit: Duration) -> Result<(), Error> {
+pub(super) fn await_server(
+    runner: &Runner,
+    invocation: &Invocation,
+    node: &NodeName,
+    limit: Duration,
+) -> Result<(), Error> {
     runner.wait(&format!("the server on {node} runs"), limit, || {
-        let overview = look(options)?;
+        let overview = look(invocation)?;
         let is_due = |it: &&Member| !it.in_standby_mode && !it.is_given_up && it.banned_by.is_none();
         let member = overview.status.member(node.as_str()).filter(is_due);
         Ok(member.filter(|it| !it.holds_its_port()).map(|_| format!("no server runs on {node} yet")))
@@ -151,7 +154,7 @@ pub(super) fn named(slots: &[String]) -> String {
 }
 
 /// The WAL sender of a node that has lost its power holds the slot until `wal_sender_timeout`.
-pub(super) fn drop_slots(runner: &Runner, options: &Options, slots: &[String]) -> Result<(), Error> {
+pub(super) fn drop_slots(runner: &Runner, invocation: &Invocation, slots: &[String]) -> Result<(), Error> {
     let condition = named(slots);
     let drop = format!(
         "SELECT CASE WHEN active THEN pg_terminate_backend(active_pid)::text\n    \
@@ -160,7 +163,7 @@ pub(super) fn drop_slots(runner: &Runner, options: &Options, slots: &[String]) -
     runner.apply(&format!("drop the slot {} on all servers", slots.join(", ")), &drop, || {
         let (mut pace, end) = (Pace::up_to(Duration::from_secs(1)), soon());
         loop {
-            let counts = count_slots(&look(options).map_err(|error| error.message)?, Some(&drop), &condition);
+            let counts = count_slots(&look(invocation).map_err(|error| error.message)?, Some(&drop), &condition);
             let Some((node, _)) = counts.iter().find(|(_, count)| *count != Some(0)) else { return Ok(()) };
             if !pace.step(end) {
                 return Err(format!("{node} keeps it, or takes no SQL from the replication role; see pgbaton doctor"));

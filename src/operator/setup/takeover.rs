@@ -11,7 +11,7 @@ use crate::cluster::table::Place;
 use crate::cluster::{Cluster, pause, scores};
 use crate::instance::server::sync;
 use crate::operator::error::Error;
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::{Definition, Pause};
 use crate::policy::overview::facts::Overview;
@@ -72,20 +72,20 @@ pub(super) fn is_unfinished(definition: &Definition) -> bool {
 
 pub(super) fn finish(
     runner: &Runner,
-    options: &Options,
+    invocation: &Invocation,
     server: &Server,
     mode: SyncMode,
     primary: &NodeName,
     standbys: &[NodeName],
 ) -> Result<(), Error> {
-    let resource = options.resource.as_deref().unwrap_or_default();
-    runner.wait("Pacemaker has found the servers", LIMIT, || Ok(unfound(&look(options)?, primary, standbys)))?;
+    let resource = invocation.options.resource.as_deref().unwrap_or_default();
+    runner.wait("Pacemaker has found the servers", LIMIT, || Ok(unfound(&look(invocation)?, primary, standbys)))?;
     // Only a monitor would set it, and Pacemaker demotes a primary without one.
     runner.apply(&format!("give {primary} the score of a primary"), "", || {
         scores::write(&Cluster::new(resource), &[(primary.clone(), Some(Score::PRIMARY))], soon())
             .map_err(|error| error.to_string())
     })?;
-    runner.wait("Pacemaker would leave them as they are", LIMIT / 4, || Ok(disturbance(&look(options)?)))?;
+    runner.wait("Pacemaker would leave them as they are", LIMIT / 4, || Ok(disturbance(&look(invocation)?)))?;
     let before = synchronous_standbys(server)?;
     let count = match mode {
         SyncMode::Off => 0,

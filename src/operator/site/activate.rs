@@ -12,10 +12,10 @@ use super::via::Via;
 use crate::cluster::booth::Change;
 use crate::cluster::{finish, promotion_history, record, safety_records, site};
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::ignoring;
-use crate::operator::options::{Options, duration};
+use crate::operator::invocation::Invocation;
+use crate::operator::options::duration;
 use crate::operator::output::Tone;
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::cause::Cause;
@@ -63,8 +63,8 @@ pub(super) struct Arguments {
     yes: bool,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let sites = Sites::look(options)?;
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let sites = Sites::look(invocation)?;
     let is_plain = arguments.via.is_none() && arguments.token.is_none() && !arguments.other_site_is_lost;
     match (arguments.above, sites.overview.primaries().first().map(|it| it.name.clone()), &arguments.via) {
         (Some(timeline), ..) => go_above(&sites, Timeline(timeline), arguments)?,
@@ -89,14 +89,14 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 
 /// Whether a command that has been killed since, or runs on another node, has just granted the ticket.
 fn is_under_way(Sites { context, overview, .. }: &Sites) -> Result<bool, Error> {
-    let requests = promotion_history::ticket_requests(&context.cluster, context.options.deadline(5))?;
+    let requests = promotion_history::ticket_requests(&context.cluster, context.deadline(5))?;
     Ok(activation_under_way(overview, &requests).is_some())
 }
 
 fn go_on(sites: &Sites, arguments: &Arguments) -> Result<(), Error> {
     let (context, program) = (&sites.context, sites.context.program());
     context.out.step("this site has just got the ticket; waiting for its promotion");
-    course::begin_unasked()?;
+    context.invocation.begin_unasked()?;
     let nobody =
         || Exit::UnderWay.because(format!("nobody is promoted yet, and the ticket stays; see {program} explain"));
     let primary = await_primary(context, arguments.wait).ok_or_else(nobody)??;
@@ -128,7 +128,11 @@ fn swap(sites: &Sites, prefix: &str, arguments: &Arguments) -> Result<(), Error>
         report(context, arguments, Occasion::Planned, None, json!({}));
         return Ok(());
     }
-    course::begin(arguments.yes, "Disconnect all clients of the other site, and take writes here?", "yes")?;
+    context.invocation.begin(
+        arguments.yes,
+        "Disconnect all clients of the other site, and take writes here?",
+        "yes",
+    )?;
     context.out.step("releasing the other site");
     // Without its connection the first may still run, and would undo a resumption. The second waits for it.
     let released = via
@@ -139,7 +143,7 @@ fn swap(sites: &Sites, prefix: &str, arguments: &Arguments) -> Result<(), Error>
         Err(error) => Err(error),
         Ok(token) => {
             context.out.step(&format!("the other site is released, with the token {token}"));
-            Sites::look(&context.options).and_then(|sites| activate(sites, Some(token), arguments))
+            Sites::look(&context.invocation).and_then(|sites| activate(sites, Some(token), arguments))
         }
     };
     swapped.map_err(|error| take_back(sites, &via, &error))
@@ -163,9 +167,13 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
     let (missing, warnings) = if arguments.other_site_is_lost { activation.loss() } else { (Some(0), Vec::new()) };
     warnings.iter().for_each(|line| activation.sites.context.out.labelled(Tone::Warning, "warn  ", line));
     if arguments.other_site_is_lost && !arguments.yes && !arguments.dry_run {
-        course::begin(false, "Is the other site down for certain, and is this one to take writes?", "yes")?;
+        activation.sites.context.invocation.begin(
+            false,
+            "Is the other site down for certain, and is this one to take writes?",
+            "yes",
+        )?;
         let confirmed = activation.accepted;
-        activation = await_plan(Sites::look(&activation.sites.context.options)?, token, arguments)?;
+        activation = await_plan(Sites::look(&activation.sites.context.invocation)?, token, arguments)?;
         if activation.accepted < confirmed {
             return Err(refused_unchanged("the node with the most WAL has stopped meanwhile; repeat the command"));
         }
@@ -178,7 +186,7 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
     };
     let mut primary = None;
     if !arguments.dry_run {
-        course::begin_unasked()?;
+        sites.context.invocation.begin_unasked()?;
         primary = Some(grant(sites, (best, put_on_record(&activation)?), occasion, arguments)?);
         if occasion == Occasion::Lost {
             sites.context.out.say("If WAL is archived, take a new base backup: the other site may have left a gap.");
@@ -196,7 +204,7 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
 
 /// Gives a site that was just released the time to answer, and its last WAL the time to arrive.
 fn await_plan(mut sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result<Activation, Error> {
-    let options = sites.context.options.clone();
+    let invocation = sites.context.invocation.clone();
     let patience = || Deadline::after(ARRIVAL.min(arguments.wait));
     let (mut deadline, mut pace, mut arrived) = (patience(), Pace::up_to(BETWEEN_LOOKS), None);
     loop {
@@ -211,28 +219,31 @@ fn await_plan(mut sites: Sites, token: Option<Token>, arguments: &Arguments) -> 
         match Activation::of(sites, token, arguments.other_site_is_lost)? {
             Ok(activation) => return Ok(activation),
             Err((Refusal::Behind(..) | Refusal::Silent, _))
-                if may_wait && !course::is_given_up() && pace.step(deadline) => {}
+                if may_wait && !invocation.is_given_up() && pace.step(deadline) => {}
             Err((refusal @ Refusal::Silent, why)) => return Err(refused_unchanged(format!("{refusal} ({why})"))),
             Err((refusal, _)) => return Err(refused_unchanged(refusal)),
         }
-        sites = Sites::look(&options)?;
+        sites = Sites::look(&invocation)?;
     }
 }
 
 /// Binds the election to the accepted position. Returns the timeline that is then on record.
 fn put_on_record(Activation { sites, plan, accepted, .. }: &Activation) -> Result<Timeline, Error> {
-    let (Context { cluster, options, .. }, overview) = (&sites.context, &sites.overview);
+    let (Context { cluster, invocation, .. }, overview) = (&sites.context, &sites.overview);
     let Plan::TakeOver { announce, record } = plan else {
         return Ok(Known::of(&overview.durable).timeline().unwrap_or(accepted.timeline));
     };
-    announce.map_or(Ok(()), |timeline| record::announce(cluster, timeline, options.deadline(5)))?;
-    site::adopt(cluster, record, &overview.durable, options.deadline(5))?;
+    announce.map_or(Ok(()), |timeline| record::announce(cluster, timeline, invocation.deadline(5)))?;
+    site::adopt(cluster, record, &overview.durable, invocation.deadline(5))?;
     let lacks = Disqualification::because(Cause::SiteActivated(*accepted), Moment::from(now()));
     for member in &overview.status.members {
         let has_it = standbys(overview).any(|(it, server)| it == member && server.position >= *accepted);
         if has_it == overview.durable.lacks.contains_key(&member.name) {
             let lacks = if has_it { None } else { Some(&lacks) };
-            finish(safety_records::begin_writing_disqualification(cluster, &member.name, lacks), options.deadline(5))?;
+            finish(
+                safety_records::begin_writing_disqualification(cluster, &member.name, lacks),
+                invocation.deadline(5),
+            )?;
         }
     }
     Ok(accepted.timeline)
@@ -247,7 +258,7 @@ fn grant(
     arguments: &Arguments,
 ) -> Result<NodeName, Error> {
     let context = &sites.context;
-    let (cluster, limit) = (&context.cluster, || context.options.deadline(5));
+    let (cluster, limit) = (&context.cluster, || context.deadline(5));
     let (until, why) = ((now() + arguments.wait).into(), occasion.reason_with(arguments.reason.as_deref()));
     let intent = Intent { leaving, until, who: context.who(), why: Some(why) };
     let request = TicketRequest { leaving, until, who: context.who() };
@@ -263,7 +274,11 @@ fn grant(
     let _ = promotion_history::set_ticket_request(cluster, node, None, limit());
     let _ = promotion_history::set_intent(cluster, node, None, limit());
     let nobody = |fate| {
-        let when = if course::is_given_up() { "so far".to_owned() } else { format!("within {}", span(arguments.wait)) };
+        let when = if context.invocation.is_given_up() {
+            "so far".to_owned()
+        } else {
+            format!("within {}", span(arguments.wait))
+        };
         format!("nobody was promoted {when}, {fate}; see {} explain", context.program())
     };
     if had_ticket {
@@ -281,7 +296,7 @@ fn grant(
 fn await_primary(context: &Context, wait: Duration) -> Option<Result<NodeName, Error>> {
     let (deadline, mut primary, mut elsewhere) = (Deadline::after(wait), None, None);
     let address = site::read(&context.snapshot.cib, &context.definition).address;
-    while !deadline.has_passed() && !course::is_given_up() {
+    while !deadline.has_passed() && !context.invocation.is_given_up() {
         std::thread::sleep(WHILE_PROMOTING);
         let Ok(seen) = context.again().and_then(|now| now.glance()) else { continue };
         primary = seen.leader().filter(|it| it.doing.is_none() && !it.has_failed).map(|it| it.name.clone());
@@ -320,9 +335,9 @@ fn go_above(sites: &Sites, theirs: Timeline, arguments: &Arguments) -> Result<()
     let mut promoted = None;
     if !arguments.dry_run {
         let question = format!("Disconnect all clients of {}, and give up what only the other site has?", primary.name);
-        course::begin(arguments.yes, &question, "yes")?;
+        context.invocation.begin(arguments.yes, &question, "yes")?;
         let timeline = known.announced.into_iter().fold(end_of_gap(theirs), Timeline::max);
-        record::announce(&context.cluster, timeline, context.options.deadline(5))?;
+        record::announce(&context.cluster, timeline, context.deadline(5))?;
         sites.set_ticket(Change::Revoke)?;
         sites.await_demotion(arguments.wait)?;
         promoted = Some(grant(sites, (&primary.name, ours), Occasion::Above, arguments)?);

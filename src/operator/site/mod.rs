@@ -8,9 +8,10 @@ pub(super) mod report;
 mod ticket;
 mod via;
 
-use super::course::{self, Repeated};
 use super::error::Outcome;
-use super::options::Options;
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
 
 /// Move the writes between two sites
 #[derive(Debug, clap::Args)]
@@ -29,10 +30,14 @@ enum Verb {
     Ready,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     match &arguments.verb {
-        Verb::Activate(arguments) => course::take(options, Repeated::IsDone, || activate::run(options, arguments)),
-        Verb::Release(arguments) => course::take(options, Repeated::RunsAgain, || release::run(options, arguments)),
-        Verb::Ready => ready::run(options),
+        Verb::Activate(arguments) => {
+            one_at_a_time::run(invocation, Repeated::IsDone, || activate::run(invocation, arguments))
+        }
+        Verb::Release(arguments) => {
+            one_at_a_time::run(invocation, Repeated::RunsAgain, || release::run(invocation, arguments))
+        }
+        Verb::Ready => ready::run(invocation),
     }
 }

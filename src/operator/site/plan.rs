@@ -3,7 +3,6 @@
 use super::ticket::Sites;
 use crate::cluster::{safety_records, site};
 use crate::instance::other_site::history_by;
-use crate::operator::context::judge_all;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::policy::findings::gate::{self, Operation};
@@ -70,12 +69,12 @@ pub(super) fn check(sites: &Sites, situation: Situation) -> Result<(), Error> {
         Situation::Released if !resumes => Some(Operation::Activate(node)),
         Situation::Released | Situation::Lost => None,
     };
-    let facts = match context.facts_for_move(context.options.deadline(if operation.is_some() { 6 } else { 2 })) {
+    let facts = match context.facts_for_move(context.deadline(if operation.is_some() { 6 } else { 2 })) {
         Ok(facts) => facts,
         Err(_) if operation.is_none() => return Ok(()),
         Err(error) => return Err(error),
     };
-    let findings = judge_all(&facts);
+    let findings = context.judge(&facts);
     if let Some(operation) = operation {
         gate::permit(&findings, &facts.overview, operation).map_err(refused_unchanged)?;
     }
@@ -83,7 +82,7 @@ pub(super) fn check(sites: &Sites, situation: Situation) -> Result<(), Error> {
         context.out.labelled(Tone::Warning, "warn  ", &caution);
     }
     if sites.other.is_ok() {
-        let missing = missing_hba_rules(&context.snapshot, &context.definition, context.options.deadline(3));
+        let missing = missing_hba_rules(&context.snapshot, &context.definition, context.deadline(3));
         for line in missing.unwrap_or_default() {
             let text = format!("pg_hba.conf here lacks the other site's rule '{line}'; see {} hba", context.program());
             context.out.labelled(Tone::Warning, "warn  ", &text);
@@ -136,7 +135,7 @@ impl Activation {
     /// The bytes that are known to be missing, and all that can be said about the loss.
     pub(super) fn loss(&self) -> (Option<u64>, Vec<String>) {
         let (Sites { context, overview, other, .. }, ours) = (&self.sites, self.accepted);
-        let heard = site::read_heard(&context.cluster, context.options.deadline(5)).unwrap_or_default();
+        let heard = site::read_heard(&context.cluster, context.deadline(5)).unwrap_or_default();
         let heard = last_heard(&heard).filter(|heard| heard.theirs.timeline >= ours.timeline);
         let theirs = heard.map(|it| it.theirs).max(other.as_ref().ok().map(|it| it.server.position));
         let missing = theirs.map(|theirs| theirs.end.bytes_beyond(ours.end));
@@ -164,7 +163,7 @@ impl Activation {
             (!self.absent.is_empty())
                 .then(|| format!("absent here, perhaps with more WAL: {}", listed(&self.absent, ", "))),
         ];
-        let of_subscriptions = warnings_of_loss(overview, &self.best, context.options.deadline(3));
+        let of_subscriptions = warnings_of_loss(overview, &self.best, context.deadline(3));
         (missing, lines.into_iter().flatten().chain(of_subscriptions).collect())
     }
 }
@@ -175,7 +174,7 @@ fn history(sites: &Sites, member: &Member, server: &Server) -> Result<History, E
         return Ok(record.history.clone());
     }
     let history = history_by(timeline, |command| {
-        let answer = ask(overview, &[member], &[command.to_owned()], sites.context.options.deadline(3)).pop();
+        let answer = ask(overview, &[member], &[command.to_owned()], sites.context.deadline(3)).pop();
         answer.ok_or_else(String::new)?.1.map_err(|silence| silence.complaint().clone())
     });
     history.map_err(|why| refused_unchanged(format!("the timeline history of {} is not known: {why}", member.name)))

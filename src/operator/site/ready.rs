@@ -8,7 +8,7 @@ use super::ticket;
 use crate::cluster::{promotion_history, site};
 use crate::operator::context::Context;
 use crate::operator::error::{Exit, Outcome};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::operator::output::Tone;
 use crate::policy::site::readiness::judge;
 use crate::survey::overview;
@@ -18,10 +18,10 @@ use crate::sys::{Deadline, Pace};
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// booth also asks before each renewal, and gives the ticket up after a failure. So that answer takes only the CIB.
-pub(super) fn run(options: &Options) -> Outcome {
+pub(super) fn run(invocation: &Invocation) -> Outcome {
     let (patience, mut pace) = (Deadline::after(PATIENCE), Pace::up_to(Duration::from_secs(1)));
     let context = loop {
-        match Context::to_look(options, options.deadline(5)) {
+        match Context::to_look(invocation, invocation.deadline(5)) {
             Err(error) if error.exit == Exit::CannotTell && pace.step(patience) => {}
             looked => break looked?.running()?,
         }
@@ -29,10 +29,10 @@ pub(super) fn run(options: &Options) -> Outcome {
     let verdict = match ticket::required(&context)?.is_granted {
         true => Ok("this site has the ticket".to_owned()),
         false => {
-            let heard = site::read_heard(&context.cluster, options.deadline(5))?;
+            let heard = site::read_heard(&context.cluster, invocation.deadline(5))?;
             // SELinux lets booth's handler write no file in memory, from which crm_mon would read the CIB.
-            let overview = overview::from_pacemaker(&context.snapshot, &context.definition, options.deadline(5))?;
-            judge(&overview, &heard, &promotion_history::ticket_requests(&context.cluster, options.deadline(5))?)
+            let overview = overview::from_pacemaker(&context.snapshot, &context.definition, invocation.deadline(5))?;
+            judge(&overview, &heard, &promotion_history::ticket_requests(&context.cluster, invocation.deadline(5))?)
         }
     };
     let (Ok(reason) | Err(reason)) = &verdict;

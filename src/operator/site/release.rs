@@ -7,11 +7,12 @@ use serde_json::json;
 use super::ticket::{Sites, with_client};
 use crate::cluster::booth::Change;
 use crate::cluster::{ballots, site};
-use crate::operator::context::{Context, judge_all};
-use crate::operator::course::{self, wait_for};
+use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::ignoring;
-use crate::operator::options::{Options, duration};
+use crate::operator::invocation::Invocation;
+use crate::operator::invocation::wait_for;
+use crate::operator::options::duration;
 use crate::operator::output::Tone;
 use crate::policy::election::ballots::ballot_of;
 use crate::policy::findings::gate::{self, Operation};
@@ -61,8 +62,8 @@ enum Plan {
     Revoke,
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let mut sites = Sites::look(options)?;
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    let mut sites = Sites::look(invocation)?;
     let planned = plan(&sites, arguments)?;
     let question = question(&sites, &planned);
     if arguments.dry_run {
@@ -71,13 +72,13 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         return Ok(Exit::Done);
     }
     if let Some(question) = question.filter(|_| !arguments.yes) {
-        course::begin(false, &question, "yes")?;
-        sites = Sites::look(options)?;
+        invocation.begin(false, &question, "yes")?;
+        sites = Sites::look(invocation)?;
         if plan(&sites, arguments)? != planned {
             return Err(refused_unchanged("a primary has changed meanwhile; repeat the command"));
         }
     }
-    course::begin_unasked()?;
+    invocation.begin_unasked()?;
     if sites.ticket.is_granted {
         sites.set_ticket(Change::Revoke)?;
     }
@@ -144,8 +145,9 @@ fn plan(sites: &Sites, arguments: &Arguments) -> Result<Plan, Error> {
 /// Spares the clients an outage that would not end soon.
 fn check_stream(sites: &Sites, primary: &Member) -> Result<(), Error> {
     // The demotion restarts the server, and the other site gets the last WAL from it.
-    let facts = sites.context.facts_for_restart(sites.context.options.deadline(6))?;
-    gate::permit(&judge_all(&facts), &facts.overview, Operation::Restart(&primary.name)).map_err(refused_unchanged)?;
+    let facts = sites.context.facts_for_restart(sites.context.deadline(6))?;
+    gate::permit(&sites.context.judge(&facts), &facts.overview, Operation::Restart(&primary.name))
+        .map_err(refused_unchanged)?;
     let silent = |why| {
         refused_unchanged(format!("the other site does not answer, so it could not take over: {why}; or add --force"))
     };
@@ -171,8 +173,8 @@ fn check_stream(sites: &Sites, primary: &Member) -> Result<(), Error> {
 
 fn discard(sites: &Sites, other: &Other) -> Result<Plan, Error> {
     let (context, known) = (&sites.context, Known::of(&sites.overview.durable));
-    let history = with_client(context, |client| client.history(other, context.options.deadline(3)))?
-        .map_err(refused_unchanged)?;
+    let history =
+        with_client(context, |client| client.history(other, context.deadline(3)))?.map_err(refused_unchanged)?;
     match judge(&known, &other.server, &history) {
         Ok(Step::Adopt(_) | Step::Follow | Step::Stream) | Err(Refusal::BothPromoted(..)) => {
             Ok(Plan::Discard(known.adopting(other.server.system, &history)))
@@ -193,7 +195,7 @@ fn finish(sites: &Sites, plan: &Plan) -> Result<Option<Token>, Error> {
         }
         Plan::Discard(record) => {
             let durable = context.again()?.snapshot.cib.durable(&context.cluster)?;
-            site::adopt(&context.cluster, record, &durable, context.options.deadline(5))?;
+            site::adopt(&context.cluster, record, &durable, context.deadline(5))?;
             out.step("the nodes will be rewound; pgbaton kept list then shows what they have kept aside");
         }
         Plan::GiveWay => out.say("pgbaton status shows whether this site can follow the other."),
@@ -207,8 +209,8 @@ fn await_server(context: &Context, node: &NodeName) {
     if context.definition.followers.is_empty() {
         return;
     }
-    course::follow(Duration::from_secs(30), || {
-        let overview = context.again()?.overview(context.options.deadline(3))?;
+    context.invocation.follow(Duration::from_secs(30), || {
+        let overview = context.again()?.overview(context.deadline(3))?;
         Ok(!matches!(overview.answer(node), Some(Err(Silence::NoAnswer(_)))))
     });
 }
@@ -219,7 +221,7 @@ fn token(sites: &Sites, node: &NodeName) -> Result<Token, Error> {
     let timelines = overview.servers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.position.timeline));
     let (newest, mut token) = (timelines.max().max(Known::of(&overview.durable).timeline()), None);
     wait_for(Duration::from_secs(1), || {
-        let ballots = ballots::read_all(&context.cluster, context.options.deadline(5))?;
+        let ballots = ballots::read_all(&context.cluster, context.deadline(5))?;
         if let Some(&Ballot::Final(checkpoint, Some(system))) = ballot_of(node, &ballots) {
             token = (Some(checkpoint.timeline) >= newest).then_some(Token { system, checkpoint });
         }

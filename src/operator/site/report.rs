@@ -39,12 +39,12 @@ pub fn json(view: &View, overview: &Overview) -> Value {
 
 /// The name, help and value of each gauge that is known. The other site is not asked, so a cut delays nothing.
 pub fn gauges(context: &Context) -> Vec<(&'static str, &'static str, u64)> {
-    let Context { snapshot, definition, cluster, options, .. } = context;
+    let Context { snapshot, definition, cluster, .. } = context;
     let is_meant = definition.parameters().has_other_site() && snapshot.source == Source::Live;
     let Some(here) = snapshot.here.as_ref().filter(|_| is_meant) else { return Vec::new() };
     let site = site::read(&snapshot.cib, definition);
     let leads = context.glance().ok().map(|seen| site.leader(&seen.status) == Some(here));
-    let heard = site.lacks_ticket().then(|| site::read_heard(cluster, options.deadline(3)).ok()?.remove(here));
+    let heard = site.lacks_ticket().then(|| site::read_heard(cluster, context.deadline(3)).ok()?.remove(here));
     let heard = heard.flatten().filter(|heard| heard.role == Role::Primary);
     let comparable = heard.filter(|heard| heard.ours.timeline == heard.theirs.timeline);
     let all = [

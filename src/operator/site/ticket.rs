@@ -7,7 +7,7 @@ use crate::cluster::{parameter, site};
 use crate::instance::other_site::Client;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused_unchanged};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::{Other, Ticket, UNBOUND, complaint, constraint_command, spokesman};
@@ -43,12 +43,12 @@ pub(super) struct Sites {
 
 impl Sites {
     /// Refuses a site whose Pacemaker would not act on a change of the ticket.
-    pub(super) fn look(options: &Options) -> Result<Self, Error> {
-        let context = Context::to_change(options)?;
+    pub(super) fn look(invocation: &Invocation) -> Result<Self, Error> {
+        let context = Context::to_change(invocation)?;
         let ticket = required(&context)?;
         let (answers, overview) = concurrently(
-            || with_client(&context, |client| client.identify_all(options.deadline(3))),
-            || context.overview(options.deadline(5)),
+            || with_client(&context, |client| client.identify_all(invocation.deadline(3))),
+            || context.overview(invocation.deadline(5)),
         );
         let overview = overview?;
         if let Some(why) = complaint(&context.definition.parameters(), &overview.durable.nodes) {
@@ -62,14 +62,14 @@ impl Sites {
     /// Grants or revokes the ticket, through booth if that manages it.
     pub(super) fn set_ticket(&self, change: Change) -> Result<(), Error> {
         let is_granted = change != Change::Revoke;
-        let (Context { snapshot, options, out, .. }, name) = (&self.context, &self.ticket.name);
+        let (Context { snapshot, invocation, out, .. }, name) = (&self.context, &self.ticket.name);
         let Some(booth) = Booth::of(name, &snapshot.cib) else {
-            site::set_ticket(name, is_granted, options.deadline(5))?;
+            site::set_ticket(name, is_granted, invocation.deadline(5))?;
             out.step(&format!("{} the ticket {name}", if is_granted { "granted" } else { "revoked" }));
             return Ok(());
         };
         out.step(&format!("asking booth to {} the ticket {name}", if is_granted { "grant" } else { "revoke" }));
-        let asked = booth.set_ticket(name, change, options.deadline(60));
+        let asked = booth.set_ticket(name, change, invocation.deadline(60));
         asked.map_err(|error| {
             Exit::Attention.because(format!("{error}; see booth list: a lost site's ticket has to expire first"))
         })
@@ -95,7 +95,7 @@ impl Sites {
 pub(super) fn with_client<T>(context: &Context, ask: impl FnOnce(&Client<'_>) -> T) -> Result<T, Error> {
     let unable = |why: &str| refused_unchanged(format!("this node cannot ask the other site: {why}; use another node"));
     let instance = overview::instance(context.snapshot.source, &context.definition).map_err(|it| unable(it.why()))?;
-    Ok(ask(&Client::new(&instance, context.options.deadline(3)).map_err(|why| unable(&why))?))
+    Ok(ask(&Client::new(&instance, context.deadline(3)).map_err(|why| unable(&why))?))
 }
 
 fn is_demoted(context: &Context) -> Result<bool, Error> {

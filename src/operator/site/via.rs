@@ -5,9 +5,8 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit};
-use crate::operator::ignoring;
+use crate::operator::invocation::Invocation;
 use crate::policy::site::activation::Token;
 use crate::sys::{Deadline, Pace, Program};
 use crate::types::SystemId;
@@ -22,11 +21,17 @@ pub(super) struct Via {
     /// The command might lead to any cluster, which then refuses.
     system: SystemId,
     wait: Duration,
+    invocation: Invocation,
 }
 
 impl Via {
     pub(super) fn new(prefix: &str, context: &Context, system: SystemId, wait: Duration) -> Self {
-        Via { command: format!("{prefix} {} --json site", context.program()), system, wait }
+        Via {
+            command: format!("{prefix} {} --json site", context.program()),
+            system,
+            wait,
+            invocation: context.invocation.clone(),
+        }
     }
 
     /// Tries the way, and the checks of a release.
@@ -54,8 +59,8 @@ impl Via {
     /// Only [`Exit::Refused`] means that nothing has happened over there.
     fn run(&self, words: &str) -> Result<Value, Error> {
         // dash unblocks the signals that this command holds back, so the terminal would end ssh halfway.
-        let shield = if course::is_acting() { "trap '' INT HUP; " } else { "" };
-        let (wait, ignored) = (self.wait.as_secs().max(1), ignoring::words().join(" "));
+        let shield = if self.invocation.is_acting() { "trap '' INT HUP; " } else { "" };
+        let (wait, ignored) = (self.wait.as_secs().max(1), self.invocation.ignored.words().join(" "));
         let line = format!("{shield}{} {words} --yes --wait {wait}s {ignored}", self.command);
         let failed = |why: &str| Exit::Attention.because(format!("the command of --via failed: {why}"));
         let output = Program::new("sh").args(["-c", &line]).output(Deadline::after(self.wait + MARGIN));

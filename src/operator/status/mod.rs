@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
-use super::options::{Options, duration};
+use super::options::duration;
 use super::output::{Output, Tone};
+use crate::operator::invocation::Invocation;
 use crate::policy::findings::views::{Found, rows_named};
 use crate::sys::now;
 use crate::types::{Moment, span};
@@ -49,24 +50,24 @@ fn issue(id: &str) -> Result<String, &'static str> {
     }
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     match arguments.watch {
-        Some(pause) => watch(options, arguments, pause),
-        None => show(options, arguments, look(options, !arguments.no_cleanup)),
+        Some(pause) => watch(invocation, arguments, pause),
+        None => show(invocation, arguments, look(invocation, !arguments.no_cleanup)),
     }
 }
 
 /// It outlasts a cluster that is down or does not answer, and ends when nobody reads any more.
-fn watch(options: &Options, arguments: &Arguments, pause: Duration) -> Outcome {
-    let out = Output::new(options);
+fn watch(invocation: &Invocation, arguments: &Arguments, pause: Duration) -> Outcome {
+    let out = invocation.out;
     let separator = if io::stdout().is_terminal() && !out.is_json { "\x1b[H\x1b[2J" } else { "\n" };
     loop {
-        let looked = look(options, !arguments.no_cleanup);
+        let looked = look(invocation, !arguments.no_cleanup);
         if write!(io::stdout(), "{separator}").is_err() {
             return Ok(Exit::Done);
         }
         out.say(&format!("{} UTC, every {}", Moment::from(now()).plain(), span(pause)));
-        match show(options, arguments, looked) {
+        match show(invocation, arguments, looked) {
             Err(error) if matches!(error.exit, Exit::NoCluster | Exit::CannotTell) => {
                 out.labelled(Tone::Error, "! ", &error.message)
             }
@@ -76,10 +77,10 @@ fn watch(options: &Options, arguments: &Arguments, pause: Duration) -> Outcome {
     }
 }
 
-fn show(options: &Options, arguments: &Arguments, looked: Result<(Context, Report), Error>) -> Outcome {
+fn show(invocation: &Invocation, arguments: &Arguments, looked: Result<(Context, Report), Error>) -> Outcome {
     let looked = looked.map(|(context, report)| (context, report.without_warnings(&arguments.ignore)));
     if arguments.nagios {
-        return Ok(for_nagios(Output::new(options), looked.map(|(_, report)| report)));
+        return Ok(for_nagios(invocation.out, looked.map(|(_, report)| report)));
     }
     let (context, report) = looked?;
     if arguments.primary {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::cluster::{pause, preference};
-use crate::operator::context::{Context, judge_all};
+use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit};
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::policy::election::rules::Verdict;
 use crate::policy::findings::access::{Hindrance, hindrance};
 use crate::policy::findings::facts::Facts;
@@ -227,13 +227,13 @@ impl Report {
 }
 
 /// Who takes writes, for the end of a command that has changed something.
-pub(in crate::operator) fn summary(options: &Options) -> Option<String> {
-    look(options, true).ok().map(|(_, report)| report.summary())
+pub(in crate::operator) fn summary(invocation: &Invocation) -> Option<String> {
+    look(invocation, true).ok().map(|(_, report)| report.summary())
 }
 
-pub(super) fn look(options: &Options, cleans_up: bool) -> Result<(Context, Report), Error> {
-    let deadline = options.deadline(3);
-    let context = Context::to_look(options, deadline)?;
+pub(super) fn look(invocation: &Invocation, cleans_up: bool) -> Result<(Context, Report), Error> {
+    let deadline = invocation.deadline(3);
+    let context = Context::to_look(invocation, deadline)?;
     let mut facts = context.facts(deadline)?;
     let overview = &mut facts.overview;
     let may_tidy = cleans_up && is_root() && overview.source == Source::Live && overview.status.has_quorum;
@@ -243,7 +243,7 @@ pub(super) fn look(options: &Options, cleans_up: bool) -> Result<(Context, Repor
     if may_tidy {
         let _ = pause::sweep(&overview.definition, overview.at, deadline);
     }
-    let issues = judge_all(&facts).issues(&facts);
+    let issues = context.judge(&facts).issues(&facts);
     let (hindrance, busy) = (hindrance(&facts), facts.busy_nodes());
     let has_answered = facts.overview.leader().is_some_and(|it| facts.overview.server(&it.name).is_some());
     let late_admission =

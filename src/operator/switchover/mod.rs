@@ -11,14 +11,17 @@ use serde_json::json;
 
 use super::change::settled;
 use super::context::Context;
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::ignoring;
-use super::options::{Options, duration};
+use super::options::duration;
 use super::pgbouncer::plan::{Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
 use crate::cluster::cib::Cib;
-use crate::types::NodeName;
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
+use crate::policy::overview::definition::Move;
+use crate::types::{Moment, NodeName};
 use plan::Plan;
 
 /// How long the constraint of a killed command lasts, unless the user says otherwise.
@@ -57,6 +60,16 @@ pub struct Arguments {
 }
 
 impl Arguments {
+    fn lifetime(&self) -> Duration {
+        self.lifetime.unwrap_or(LIFETIME.max(self.wait))
+    }
+
+    /// Checks the switchover, and chooses the new primary.
+    fn plan(&self, context: &Context) -> Result<Plan, Error> {
+        let pausing = Pausing::of(self.no_pause, self.when.at.is_some(), self.dry_run);
+        Plan::make(context, self.to.as_deref(), self.lifetime(), pausing)
+    }
+
     /// The command that does the same at once, without its reason.
     fn words(&self) -> Vec<String> {
         let time = |name: &str, time: Duration| format!("--{name}={}s", time.as_secs().max(1));
@@ -71,64 +84,113 @@ impl Arguments {
     }
 }
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take_within(arguments.when.reach(), options, Repeated::IsDone, || switch_over(options, arguments))
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run_within(arguments.when.reach(), invocation, Repeated::IsDone, || {
+        switch_over(invocation, arguments)
+    })
 }
 
-fn switch_over(options: &Options, arguments: &Arguments) -> Outcome {
-    if arguments.when.cancel {
-        return schedule::cancel(options, "switchover", arguments.when.at, arguments.dry_run);
+/// What the command has to do. The arguments tell that, and then the cluster.
+enum Mode {
+    /// `--cancel`.
+    Cancel,
+    /// `--at`.
+    Schedule(Context, Moment),
+    /// An earlier command has left its constraint.
+    Finish(Context, Move),
+    /// The standbys cannot reach the primary, so it cannot hand over.
+    Unreachable(Context, unreachable::Plan),
+    DryRun(Context),
+    Now(Context),
+}
+
+fn switch_over(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    match mode(invocation, arguments)? {
+        Mode::Cancel => schedule::cancel(invocation, "switchover", arguments.when.at, arguments.dry_run),
+        Mode::Schedule(context, at) => for_later(&context, arguments, at),
+        Mode::Finish(context, left) => unfinished::finish(&context, &left, arguments.wait),
+        Mode::Unreachable(context, plan) => from_unreachable(&context, arguments, &plan),
+        Mode::DryRun(context) => dry_run(&context, arguments),
+        Mode::Now(context) => now(context, arguments),
     }
-    let mut context = if arguments.dry_run {
-        Context::to_look(options, options.deadline(5))?.running()?
+}
+
+fn mode(invocation: &Invocation, arguments: &Arguments) -> Result<Mode, Error> {
+    let to = arguments.to.as_deref();
+    if arguments.when.cancel {
+        return Ok(Mode::Cancel);
+    }
+    let context = if arguments.dry_run {
+        Context::to_look(invocation, invocation.deadline(5))?.running()?
     } else {
-        let context = Context::to_change(options)?;
-        if let Some(left) = unfinished::find(&context, arguments.to.as_deref()).filter(|_| arguments.when.at.is_none())
+        let context = Context::to_change(invocation)?;
+        if arguments.when.at.is_none()
+            && let Some(left) = unfinished::find(&context, to).cloned()
         {
-            return unfinished::finish(&context, left, arguments.wait);
+            return Ok(Mode::Finish(context, left));
         }
         await_end_of_pause(&context);
         settled(&context)?
     };
-    if arguments.when.at.is_none() {
-        if let Some(plan) = unreachable::Plan::make(&context, arguments.to.as_deref())? {
-            let warning = plan.present(&context);
-            if !arguments.dry_run {
-                plan.carry_out(&context, arguments.yes, arguments.reason.as_deref(), arguments.wait)?;
-            }
-            return plan.conclude(&context, arguments.dry_run, &warning);
-        }
-    }
-    let lifetime = arguments.lifetime.unwrap_or(LIFETIME.max(arguments.wait));
-    let pausing = Pausing::of(arguments.no_pause, arguments.when.at.is_some(), arguments.dry_run);
-    let mut plan = Plan::make(&context, arguments.to.as_deref(), lifetime, pausing)?;
-    let warnings = plan.present(&context);
     if let Some(at) = arguments.when.at {
-        let request =
-            Request { at, words: arguments.words(), reason: arguments.reason.clone(), primary: Some(plan.from) };
-        return schedule::add(&context, request, arguments.dry_run, arguments.yes);
+        return Ok(Mode::Schedule(context, at));
     }
-    let held = if arguments.dry_run {
-        let (clone, to, seconds) = (&context.definition.clone, &plan.to, lifetime.as_secs());
-        let like = format!("crm_resource -r {clone} --move --promoted --node {to} --lifetime PT{seconds}S");
-        context.out.command("would: ", &like);
-        None
+    Ok(match unreachable::Plan::make(&context, to)? {
+        Some(plan) => Mode::Unreachable(context, plan),
+        None if arguments.dry_run => Mode::DryRun(context),
+        None => Mode::Now(context),
+    })
+}
+
+fn for_later(context: &Context, arguments: &Arguments, at: Moment) -> Outcome {
+    let plan = arguments.plan(context)?;
+    plan.present(context);
+    let request = Request { at, words: arguments.words(), reason: arguments.reason.clone(), primary: Some(plan.from) };
+    schedule::add(context, request, arguments.dry_run, arguments.yes)
+}
+
+fn from_unreachable(context: &Context, arguments: &Arguments, plan: &unreachable::Plan) -> Outcome {
+    let warning = plan.present(context);
+    if !arguments.dry_run {
+        plan.carry_out(context, arguments.yes, arguments.reason.as_deref(), arguments.wait)?;
+    }
+    plan.conclude(context, arguments.dry_run, &warning)
+}
+
+fn dry_run(context: &Context, arguments: &Arguments) -> Outcome {
+    let plan = arguments.plan(context)?;
+    let warnings = plan.present(context);
+    let (clone, to, seconds) = (&context.definition.clone, &plan.to, arguments.lifetime().as_secs());
+    let like = format!("crm_resource -r {clone} --move --promoted --node {to} --lifetime PT{seconds}S");
+    context.out.command("would: ", &like);
+    conclude(context, arguments, &plan, &warnings, None)
+}
+
+fn now(mut context: Context, arguments: &Arguments) -> Outcome {
+    let mut plan = arguments.plan(&context)?;
+    let warnings = plan.present(&context);
+    if arguments.yes {
+        plan.refuse_delays(&context)?;
+        context.invocation.begin_unasked()?;
     } else {
-        if arguments.yes {
-            plan.refuse_delays()?;
-            course::begin_unasked()?;
-        } else {
-            let which = if plan.pause.is_empty() { "all" } else { "the direct" };
-            course::begin(
-                false,
-                &format!("Disconnect {which} clients of {} and promote {}?", plan.from, plan.to),
-                "yes",
-            )?;
-            context = Context::to_change(options)?;
-            plan = plan.renewed(&context)?;
-        }
-        progress::carry_out(&context, &plan, arguments.reason.as_deref(), arguments.wait)?
-    };
+        let which = if plan.pause.is_empty() { "all" } else { "the direct" };
+        let question = format!("Disconnect {which} clients of {} and promote {}?", plan.from, plan.to);
+        context.invocation.begin(false, &question, "yes")?;
+        context = Context::to_change(&context.invocation)?;
+        plan = plan.renewed(&context)?;
+    }
+    let held = progress::carry_out(&context, &plan, arguments.reason.as_deref(), arguments.wait)?;
+    conclude(&context, arguments, &plan, &warnings, held)
+}
+
+/// `held` is how long the clients of PgBouncer have waited.
+fn conclude(
+    context: &Context,
+    arguments: &Arguments,
+    plan: &Plan,
+    warnings: &[String],
+    held: Option<Duration>,
+) -> Outcome {
     let (from, to) = (plan.from.as_str(), plan.to.as_str());
     let object = json!({"from": from, "to": to, "dry_run": arguments.dry_run, "warnings": warnings});
     context.json("switchover", plan.pause.added_to(object, held));
@@ -151,7 +213,7 @@ pub(super) fn carry_out(
     pausing: Pausing,
 ) -> Result<(NodeName, Option<Duration>), Error> {
     let plan = Plan::make(context, to, LIFETIME.max(wait), pausing)?;
-    plan.refuse_delays()?;
+    plan.refuse_delays(context)?;
     plan.present(context);
     progress::carry_out(context, &plan, Some(reason), wait).map(|held| (plan.to, held))
 }

@@ -6,11 +6,9 @@ use std::time::Duration;
 use crate::cluster::preference::Preference;
 use crate::cluster::{scheduler, site};
 use crate::instance::portrait;
-use crate::operator::context::{Context, judge_all, named, no_quorum};
+use crate::operator::context::{Context, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
-use crate::operator::ignoring;
 use crate::operator::output::Tone;
-use crate::operator::patience;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
 use crate::policy::findings::gate;
 use crate::policy::overview::facts::Overview;
@@ -42,8 +40,8 @@ impl Plan {
         lifetime: Duration,
         pausing: Pausing,
     ) -> Result<Self, Error> {
-        let facts = context.facts_for_move(context.options.deadline(6))?;
-        let (findings, before) = (judge_all(&facts), facts.overview);
+        let facts = context.facts_for_move(context.deadline(6))?;
+        let (findings, before) = (context.judge(&facts), facts.overview);
         let wished = to.map(|name| named(&before, name)).transpose()?;
         if !before.status.has_quorum {
             return Err(no_quorum());
@@ -73,7 +71,7 @@ impl Plan {
     /// A preference for another node would interrupt the clients a second time, as soon as that node is ranked again.
     fn if_it_lasts(self, context: &Context) -> Result<Self, Error> {
         let asked = self.preference.in_copy(&context.snapshot.cib, true);
-        let outcome = patience::look(context.options.deadline(5), |limit| scheduler::outcome(&asked, limit))?;
+        let outcome = context.look(5, |limit| scheduler::outcome(&asked, limit))?;
         let after = self.preference.in_copy(&outcome, false);
         let scores = BTreeMap::from([(self.to.clone(), Score::PRIMARY), (self.from.clone(), Score::of_rank(0))]);
         let next = context.plan_of(&scheduler::supposing(&after, &context.cluster, &scores, true))?;
@@ -130,9 +128,9 @@ impl Plan {
     }
 
     /// For a switchover whose warnings nobody reads first.
-    pub(super) fn refuse_delays(&self) -> Result<(), Error> {
+    pub(super) fn refuse_delays(&self, context: &Context) -> Result<(), Error> {
         match self.delays().next() {
-            Some(delay) if !ignoring::ids().iter().any(|id| id == "no-answer") => {
+            Some(delay) if !context.invocation.ignored.contains("no-answer") => {
                 Err(refused_unchanged(format!("{delay} [no-answer, which --ignore overrules]; see pgbaton status")))
             }
             Some(_) | None => Ok(()),
@@ -149,7 +147,7 @@ impl Plan {
 
     fn receivers_slots(&self, context: &Context) -> Option<String> {
         let (statements, primary) = ([portrait::RECEIVERS_SLOTS.to_owned()], Vec::from_iter(self.before.leader()));
-        let (from, answer) = ask(&self.before, &primary, &statements, context.options.deadline(2)).pop()?;
+        let (from, answer) = ask(&self.before, &primary, &statements, context.deadline(2)).pop()?;
         let slots = answer.ok()?.all("receivers_slot").join(", ");
         (!slots.is_empty()).then(|| {
             format!(
@@ -162,7 +160,7 @@ impl Plan {
 
     fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {
         let (from, primary) = (&self.from, Vec::from_iter(self.before.leader()));
-        let answer = ask(&self.before, &primary, &portrait::work_statements(), context.options.deadline(2)).pop();
+        let answer = ask(&self.before, &primary, &portrait::work_statements(), context.deadline(2)).pop();
         let Some(work) = answer.and_then(|(_, answer)| portrait::work(&answer.ok()?)) else {
             return vec![Err(format!("backups and transactions on {from} are not known here; that needs pg_monitor"))];
         };

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use super::plan::Plan;
 use crate::cluster::parameter::has_pending_action;
 use crate::cluster::{preference, promotion_history};
+use crate::operator::change;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::pgbouncer::checkpoint;
 use crate::operator::pgbouncer::hold::Hold;
-use crate::operator::{change, course};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::{is_established, is_spent};
 use crate::policy::overview::switchover::{awaited_of_standbys, lack, setback};
@@ -52,7 +52,7 @@ fn ask_and_follow(
     wait: Duration,
 ) -> Result<Option<Duration>, Error> {
     let interrupts = Interrupts::hold().map_err(|e| refused_unchanged(format!("cannot catch signals: {e}")))?;
-    course::refuse_if_interrupted()?;
+    context.invocation.refuse_if_interrupted()?;
     let hold = Hold::begin_for_move(context, &plan.pause)?;
     let (began, deadline) = (Instant::now(), Deadline::after(wait));
     let mut run =
@@ -266,7 +266,7 @@ impl Run<'_> {
     }
 
     fn limit(&self) -> Deadline {
-        self.context.options.deadline(5)
+        self.context.deadline(5)
     }
 }
 

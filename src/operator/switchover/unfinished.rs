@@ -7,7 +7,6 @@ use serde_json::json;
 use super::progress::is_at_rest;
 use crate::cluster::{preference, promotion_history};
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Exit, Outcome};
 use crate::policy::overview::definition::Move;
 use crate::policy::overview::moves::is_established;
@@ -24,10 +23,10 @@ pub(super) fn find<'a>(context: &'a Context, to: Option<&str>) -> Option<&'a Mov
 
 pub(super) fn finish(context: &Context, left: &Move, wait: Duration) -> Outcome {
     let (out, to, program) = (context.out, &left.node, context.program());
-    course::begin_unasked()?;
+    context.invocation.begin_unasked()?;
     out.step(&format!("a switchover to {to} is unfinished; going on with that one"));
     // Until its first monitor the new primary has the lower score, and needs the constraint.
-    let has_ended = course::follow(wait, || {
+    let has_ended = context.invocation.follow(wait, || {
         let now = context.again()?;
         let seen = now.glance()?;
         let stays_elsewhere = seen.leader().is_some_and(|it| it.name != *to && it.doing.is_none());
@@ -36,7 +35,7 @@ pub(super) fn finish(context: &Context, left: &Move, wait: Duration) -> Outcome 
     if !has_ended {
         return Err(Exit::UnderWay.because(format!("still under way after {}; see {program} status", span(wait))));
     }
-    preference::remove_left(Some(left), context.options.deadline(5))?;
+    preference::remove_left(Some(left), context.deadline(5))?;
     out.step("constraint removed");
     let seen = context.again()?.glance()?;
     if seen.leader().is_none_or(|primary| primary.name != *to) {

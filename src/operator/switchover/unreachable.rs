@@ -11,11 +11,10 @@ use serde_json::json;
 use crate::cluster::{overruling, preference, reports};
 use crate::instance::Instance;
 use crate::instance::wal::commits;
-use crate::operator::context::{Context, judge_all, named};
+use crate::operator::accept_loss;
+use crate::operator::context::{Context, named};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::output::Tone;
-use crate::operator::patience::look;
-use crate::operator::{accept_loss, course};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::access::unreached_primary;
 use crate::policy::overview::switchover::{check_target, choose_target, movable_primary};
@@ -37,12 +36,11 @@ pub(super) struct Plan {
 impl Plan {
     /// `None` unless the primary is out of reach. Streams that outlast a firewall's rule allow an ordinary switchover.
     pub(super) fn make(context: &Context, to: Option<&str>) -> Result<Option<Self>, Error> {
-        let reported =
-            || look(context.options.deadline(3), |limit| reports::read_reachability(&context.cluster, limit));
-        if context.options.cib.is_some() || reported().unwrap_or_default().0.is_empty() {
+        let reported = || context.look(3, |limit| reports::read_reachability(&context.cluster, limit));
+        if context.invocation.options.cib.is_some() || reported().unwrap_or_default().0.is_empty() {
             return Ok(None);
         }
-        let facts = context.facts_for_move(context.options.deadline(6))?;
+        let facts = context.facts_for_move(context.deadline(6))?;
         let overview = &facts.overview;
         let Some((from, standbys)) = unreached_primary(&facts) else { return Ok(None) };
         if overview.status.members.iter().any(|member| overview.streams(member)) {
@@ -55,7 +53,7 @@ impl Plan {
             )));
         }
         let refusal = |why: String| refused_unchanged(with_way_out(context, from, &why));
-        let findings = judge_all(&facts).despite(&EFFECTS);
+        let findings = context.judge(&facts).despite(&EFFECTS);
         movable_primary(overview, &findings).map_err(refused_unchanged)?;
         let target = match to {
             Some(name) => named(overview, name)?,
@@ -84,7 +82,7 @@ impl Plan {
     fn check_wal(&self, context: &Context) -> Result<(), String> {
         let Plan { from, to, replayed, .. } = self;
         let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
-        match commits::of_clients_since(&instance, *replayed, context.options.deadline(60)) {
+        match commits::of_clients_since(&instance, *replayed, context.deadline(60)) {
             Ok(0) => Ok(()),
             Ok(count) => Err(format!("{to} lacks {count} of the commits on {from}")),
             Err(why) => Err(format!("the WAL that {to} lacks may hold commits: {why}")),
@@ -115,12 +113,12 @@ impl Plan {
         wait: Duration,
     ) -> Result<(), Error> {
         let Plan { from, to, replayed, .. } = self;
-        course::begin(yes, &format!("Stop the instance on {from} and promote {to}?"), "yes")?;
+        context.invocation.begin(yes, &format!("Stop the instance on {from} and promote {to}?"), "yes")?;
         // The answer may have taken any time.
         if !yes && Plan::make(&context.again()?, Some(to.as_str()))?.is_none() {
             return Err(refused_unchanged(format!("{from} is no longer an unreachable primary; see pgbaton status")));
         }
-        let (clone, limit) = (&context.definition.clone, || context.options.deadline(10));
+        let (clone, limit) = (&context.definition.clone, || context.deadline(10));
         overruling::apply(&context.cluster, clone, &Overruling::Stop(from.clone(), *replayed), limit())?;
         context.out.step(&format!("having the instance on {from} stopped"));
         let primary = self.replace_stopped(context, why, wait);
@@ -147,7 +145,7 @@ impl Plan {
                 format!("taken back, so {from} starts again: {why}")
             })
         };
-        if !course::follow(wait, || self.is_stopped(context)) {
+        if !context.invocation.follow(wait, || self.is_stopped(context)) {
             return Err(failed("it was not stopped in time, or the command was interrupted"));
         }
         // Clients on this node, or on a network that still works, could commit until now.

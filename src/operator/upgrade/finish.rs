@@ -6,8 +6,8 @@ use super::run::Run;
 use crate::cluster::upgrade as in_cib;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::{database, pg_upgrade};
-use crate::operator::course;
 use crate::operator::error::{Error, Exit};
+use crate::operator::invocation::wait_for;
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
 use crate::types::{NodeName, PSQL_OPTIONS, as_user, joined};
@@ -18,21 +18,22 @@ const LINKING: Duration = Duration::from_secs(120);
 /// `run` has the new paths.
 pub(super) fn finish(run: &Run<'_>, to: u32) -> Result<(), Error> {
     // This may take hours, and a standby that fails meanwhile needs other commands.
-    course::give_up_turn();
+    run.context.invocation.give_up_turn();
     let (context, out) = (&run.context, run.context.out);
     let away = run.unfinished.as_ref().map(|it| &it.node).filter(|node| **node != run.node && !run.is_standby_site());
     if let Some(upgrade) = upgraded_here(run)? {
         look_after_database(run, to);
         if let Some(linker) = upgrade.plan.linker.as_deref() {
-            let is_over = || Ok(course::is_given_up() || !lacking(run)?.iter().any(|node| node.as_str() == linker));
-            course::wait_for(LINKING, is_over);
+            let is_over =
+                || Ok(context.invocation.is_given_up() || !lacking(run)?.iter().any(|node| node.as_str() == linker));
+            wait_for(LINKING, is_over);
         }
         clean_up(run)?;
     } else if let Some(node) = away {
         ask_for_statistics(run, &format!("{node} is away"), to);
         out.say(&format!("When {node} is back, repeat this command there, to remove what the upgrade has left."));
     }
-    in_cib::end(&context.cluster, context.options.deadline(10))?;
+    in_cib::end(&context.cluster, context.deadline(10))?;
     if !context.definition.parameters().clone_command.trim().is_empty() {
         out.say("Check that clone_command fetches the new version's backups.");
     }
@@ -64,11 +65,11 @@ fn look_after_database(run: &Run<'_>, to: u32) {
     if run.overview.status.promoted().is_none_or(|primary| primary.name != run.node) {
         return ask_for_statistics(run, "this node is not the primary", to);
     }
-    if let Err(error) = database::grant_new_rights(&run.instance, run.context.options.deadline(30)) {
+    if let Err(error) = database::grant_new_rights(&run.instance, run.context.deadline(30)) {
         run.warn(&format!("the replication role lacks the new version's rights: {error}; see pgbaton-rejoin(7)"));
     }
     run.context.out.step("gathering statistics; until then queries may be slow");
-    if let Err(why) = database::gather_statistics(&run.instance, to, course::answer_interrupt) {
+    if let Err(why) = database::gather_statistics(&run.instance, to, &|| run.context.invocation.answer_interrupt()) {
         ask_for_statistics(run, &why, to);
     }
 }
@@ -101,7 +102,7 @@ fn lacking(run: &Run<'_>) -> Result<Vec<NodeName>, Error> {
 
 fn await_standbys(run: &Run<'_>) -> Result<(), Error> {
     let mut left = Vec::new();
-    let has_ended = course::follow(run.arguments.wait, || {
+    let has_ended = run.context.invocation.follow(run.arguments.wait, || {
         let now = lacking(run)?;
         if now != left && !now.is_empty() {
             run.context.out.step(&format!("waiting for {} to stream", joined(&now, ", ")));

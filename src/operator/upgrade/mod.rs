@@ -19,23 +19,25 @@ pub(super) use arguments::Arguments;
 use outage::Converted;
 use run::{Run, Times};
 
-use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::held::{self, Started};
-use super::options::Options;
 use super::pgbouncer::hold::Hold;
 use crate::cluster::upgrade as in_cib;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::prepare;
+use crate::operator::invocation::Invocation;
+use crate::operator::one_at_a_time;
+use crate::operator::one_at_a_time::Repeated;
+use crate::operator::turn;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::{self, Phase, Stage, Step, Unfinished};
 use crate::types::span;
 
-pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::RunsAgain, || {
+pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
+    one_at_a_time::run(invocation, Repeated::RunsAgain, || {
         // Each of them takes the other's directories for leftovers.
-        let _alone = course::lock_upgrade(Run::look(options, arguments)?.context.cluster.resource())?;
-        let run = Run::look(options, arguments)?;
+        let _alone = turn::lock_upgrade(Run::look(invocation, arguments)?.context.cluster.resource())?;
+        let run = Run::look(invocation, arguments)?;
         if arguments.rollback && !is_before_commit(&run) {
             return rollback::run(&run);
         }
@@ -46,7 +48,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
                 Err(refused("an upgrade is unfinished, so there is nothing to check; leave out --check to go on"))
             }
             Step::GoOn => go_on(&run),
-            Step::Finish => course::begin_unasked().and_then(|()| start(&run, to, None, Times::default())),
+            Step::Finish => invocation.begin_unasked().and_then(|()| start(&run, to, None, Times::default())),
             Step::SetPathsAgain => set_paths_again(&run),
         }
     })
@@ -79,7 +81,7 @@ fn begin(run: &Run<'_>, to: u32) -> Outcome {
     let plan = nodes::plan(run, to)?;
     outline::show_plan(run, &plan);
     // The check has directories to remove after an interrupt.
-    course::begin_unasked()?;
+    run.context.invocation.begin_unasked()?;
     let checked = nodes::check(run, &plan)?;
     let pausing = outline::show_consequences(&run.again()?, &plan, &checked)?;
     let times = Times { rehearsal: checked.rehearsal, ..Times::default() };
@@ -87,7 +89,7 @@ fn begin(run: &Run<'_>, to: u32) -> Outcome {
         return Ok(run.done("checked", times));
     }
     let question = format!("Stop the database on all nodes, and upgrade it to PostgreSQL {to}?");
-    course::begin(run.arguments.yes, &question, run.node.as_str())?;
+    run.context.invocation.begin(run.arguments.yes, &question, run.node.as_str())?;
 
     let prepared = nodes::prepare(run, &plan).and_then(|mut upgrade| {
         let clients = outage::begin(run, &mut upgrade, pausing)?;
@@ -131,7 +133,7 @@ fn marker(run: &Run<'_>) -> Result<Upgrade, Error> {
 
 fn go_on(run: &Run<'_>) -> Outcome {
     let upgrade = marker(run)?;
-    course::begin_unasked()?;
+    run.context.invocation.begin_unasked()?;
     run.context.out.step(&format!("going on with the upgrade to PostgreSQL {}", upgrade.plan.new.major));
     convert(run, upgrade, Outage { began: Instant::now(), clients: None }, Times::default())
 }
@@ -183,9 +185,13 @@ fn set_paths_again(run: &Run<'_>) -> Outcome {
     }
     run.warn("this CIB is from before the upgrade");
     outline::show_plan(run, &plan);
-    course::begin(run.arguments.yes, "Set these parameters again, and delete the old record?", run.node.as_str())?;
-    in_cib::commit_again(&context.cluster, &context.snapshot.cib, &plan, context.options.deadline(10))?;
-    let end = || in_cib::end(&context.cluster, context.options.deadline(10));
+    context.invocation.begin(
+        run.arguments.yes,
+        "Set these parameters again, and delete the old record?",
+        run.node.as_str(),
+    )?;
+    in_cib::commit_again(&context.cluster, &context.snapshot.cib, &plan, context.deadline(10))?;
+    let end = || in_cib::end(&context.cluster, context.deadline(10));
     held::start_all(context, &run.overview, end, run.arguments.wait)?.or_under_way("the paths are set again")?;
     Ok(run.done("upgraded", Times::default()))
 }
@@ -194,7 +200,11 @@ fn cancel(run: &Run<'_>) -> Outcome {
     progress::permit_cancel(&run.facts()).map_err(refused)?;
     let is_under_way = run.unfinished.is_some() || run.upgrade.as_ref().is_some_and(|it| !it.phase.allows_old_server());
     if is_under_way {
-        course::begin(run.arguments.yes, "Cancel the upgrade, and go on with the old version?", run.node.as_str())?;
+        run.context.invocation.begin(
+            run.arguments.yes,
+            "Cancel the upgrade, and go on with the old version?",
+            run.node.as_str(),
+        )?;
         let now = run.again()?;
         progress::permit_cancel(&now.facts()).map_err(refused)?;
         outage::go_back(&now)?.or_under_way("the upgrade is cancelled")?;
@@ -204,9 +214,9 @@ fn cancel(run: &Run<'_>) -> Outcome {
             let why = "no upgrade is unfinished; to remove what the nodes may have prepared";
             return Err(refused(format!("{why}, cancel on {}", primary.name)));
         }
-        course::begin_unasked()?;
+        run.context.invocation.begin_unasked()?;
         prepare::cancel_if_untouched(&run.instance, run.patience()).map_err(refused)?;
-        in_cib::end(&run.context.cluster, run.context.options.deadline(10))?;
+        in_cib::end(&run.context.cluster, run.context.deadline(10))?;
         run.context.out.say("no upgrade is unfinished; removing what the nodes may have prepared");
     }
     nodes::cancel_on_others(&run.again()?);

@@ -8,9 +8,8 @@ use crate::cluster::upgrade as in_cib;
 use crate::instance::files::data_directory;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::{pg_upgrade, plans, prepare};
-use crate::operator::context::judge_all;
+use crate::operator::change;
 use crate::operator::error::{Error, Exit, refused};
-use crate::operator::{change, course};
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::upgrade::checks;
@@ -28,8 +27,8 @@ pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
 /// Refuses unless all nodes run their instances, and this one has the primary.
 pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
     let mut facts = findings::from_cib(&run.context.snapshot.cib, run.overview.clone(), run.context.program());
-    facts.reachability = findings::reachability(&run.overview, run.context.options.deadline(5));
-    gate::permit(&judge_all(&facts), &run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
+    facts.reachability = findings::reachability(&run.overview, run.context.deadline(5));
+    gate::permit(&run.context.judge(&facts), &run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
     let (durable, abouts) = (&run.overview.durable, change::abouts(&run.context)?);
     for Member { name, .. } in run.left_out() {
         let has_served = abouts.get(name).is_some_and(|about| about.version.is_some());
@@ -92,7 +91,7 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
     if !run.is_standby_site() {
         plan.primary = Some(run.node.to_string());
         if !arguments.no_link {
-            let overview = context.overview(context.options.deadline(5))?;
+            let overview = context.overview(context.deadline(5))?;
             plan.linker = linking::best_standby(&overview).map(NodeName::to_string);
         }
     }
@@ -102,13 +101,13 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
 /// Has the other nodes take a step, all at once. Returns what they have to remark. A refusal names all that refuse.
 fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Result<Vec<String>, Error> {
     let context = &run.context;
-    in_cib::publish_plan(&context.cluster, plan, context.options.deadline(5))?;
+    in_cib::publish_plan(&context.cluster, plan, context.deadline(5))?;
     let ask = |member: &Member| {
-        course::refuse_if_interrupted()?;
+        context.invocation.refuse_if_interrupted()?;
         change::order(context, &member.name, Task::Upgrade(step, plan.id), change::ANSWERS)
     };
     let heard = run.others().try_for_each(ask).and_then(|()| hear_others(run, step, plan.id, done));
-    let _ = in_cib::end(&context.cluster, context.options.deadline(5));
+    let _ = in_cib::end(&context.cluster, context.deadline(5));
     heard
 }
 
@@ -122,7 +121,7 @@ fn hear_others(run: &Run<'_>, step: UpgradeStep, id: u64, done: &str) -> Result<
             }
             Err(error) => refusals.push(error.message),
         }
-        course::refuse_if_interrupted()?;
+        run.context.invocation.refuse_if_interrupted()?;
     }
     if refusals.is_empty() { Ok(remarks) } else { Err(refused(joined(refusals, "; "))) }
 }
@@ -131,15 +130,19 @@ fn await_answer(run: &Run<'_>, node: &NodeName, step: UpgradeStep, id: u64) -> R
     let mut outcome = None;
     // A rehearsal takes as long as the schema is large.
     let patience = if step == UpgradeStep::Check { run.patience().remaining() } else { STEP };
-    course::follow(patience, || {
-        let answers = in_cib::answers(&run.context.cluster, run.context.options.deadline(5))?;
+    run.context.invocation.follow(patience, || {
+        let answers = in_cib::answers(&run.context.cluster, run.context.deadline(5))?;
         outcome =
             answers.into_iter().find(|(of, it)| of == node && (it.id, it.step) == (id, step)).map(|it| it.1.outcome);
         Ok(outcome.is_some() || is_gone(run, node)?)
     });
     match outcome {
         Some(outcome) => outcome.map_err(|why| refused(format!("{node} refuses: {why}"))),
-        None => course::refuse_if_interrupted().and(Err(refused(format!("{node} has not answered; see its log")))),
+        None => run
+            .context
+            .invocation
+            .refuse_if_interrupted()
+            .and(Err(refused(format!("{node} has not answered; see its log")))),
     }
 }
 

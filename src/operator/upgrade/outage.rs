@@ -11,12 +11,12 @@ use crate::instance::files::unlogged;
 use crate::instance::process::processes;
 use crate::instance::upgrade::marker::{Upgrade, with_layout};
 use crate::instance::upgrade::{database, pg_upgrade, prepare};
+use crate::operator::change;
 use crate::operator::error::{Error, Exit, refused, refused_unchanged};
 use crate::operator::held;
 use crate::operator::pgbouncer::hold::Hold;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
 use crate::operator::pgbouncer::reconnect;
-use crate::operator::{change, course};
 use crate::policy::upgrade::plan::{Layout, Method};
 use crate::policy::upgrade::progress::{Phase, Stage, Unfinished, has_last_commits};
 use crate::policy::upgrade::rollback::WayBack;
@@ -43,10 +43,10 @@ pub(super) fn begin(run: &Run<'_>, upgrade: &mut Upgrade, pausing: Pausing) -> R
     }
     let pause = PausePlan::make(&now.context, &now.overview, pausing)?;
     upgrade.enter(&run.instance, Phase::Stopping).map_err(refused_unchanged)?;
-    course::refuse_if_interrupted()?;
+    run.context.invocation.refuse_if_interrupted()?;
     let clients = Hold::begin(&now.context, &pause)?;
     run.context.out.step("having Pacemaker stop all instances");
-    let held = in_cib::hold(&run.context.cluster, &state(run, upgrade, Stage::Begun), run.context.options.deadline(10));
+    let held = in_cib::hold(&run.context.cluster, &state(run, upgrade, Stage::Begun), run.context.deadline(10));
     held.map(|()| clients).map_err(|why| run.unfinished(why))
 }
 
@@ -66,7 +66,7 @@ fn await_stop<'a>(run: &Run<'a>, upgrade: &Upgrade) -> Result<Run<'a>, Error> {
         if now.as_ref().is_ok_and(is_stopped) {
             return now;
         }
-        if course::is_given_up() || !pace.step(deadline) {
+        if run.context.invocation.is_given_up() || !pace.step(deadline) {
             return Err(run.unfinished("not all instances have stopped; see pgbaton status"));
         }
     }
@@ -108,7 +108,7 @@ pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted,
     let way_back = in_cib::way_back_from(cluster, cib, plan, whole_on).map(|it| WayBack { has_unlogged, ..it });
     let commit =
         Commit { plan, upgrade: &state(run, upgrade, Stage::Committed), record: &record, is_synchronous, way_back };
-    in_cib::commit(cluster, cib, &commit, context.options.deadline(10)).map_err(|why| run.unfinished(why))?;
+    in_cib::commit(cluster, cib, &commit, context.deadline(10)).map_err(|why| run.unfinished(why))?;
     context.out.step("committed: the resource has the new paths, and the records are replaced");
     Ok(Converted::Committed)
 }
@@ -129,7 +129,7 @@ fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, Str
         was_last_primary(Timeline(upgrade.timeline))?;
     } else {
         let unarchived = if upgrade.phase == Phase::Stopping { pg_upgrade::unarchived_files(&run.instance) } else { 0 };
-        let control = pg_upgrade::take_up(&run.instance, upgrade, course::answer_interrupt)?;
+        let control = pg_upgrade::take_up(&run.instance, upgrade, &|| run.context.invocation.answer_interrupt())?;
         was_last_primary(control.timeline)?;
         if unarchived > 0 {
             run.warn(&format!(
@@ -138,14 +138,14 @@ fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, Str
             ));
         }
         run.context.out.step("running pg_upgrade");
-        pg_upgrade::run(&run.instance, upgrade, &control, course::answer_interrupt)?;
+        pg_upgrade::run(&run.instance, upgrade, &control, &|| run.context.invocation.answer_interrupt())?;
     }
     pg_upgrade::new_system(&run.instance, upgrade)
 }
 
 /// The database that a standby site is to follow.
 pub(super) fn other_sites_system(run: &Run<'_>, to: u32) -> Result<SystemId, Error> {
-    let answer = site::other_sites_database(&run.instance, run.context.options.deadline(10));
+    let answer = site::other_sites_database(&run.instance, run.context.deadline(10));
     match answer.map_err(|why| refused(format!("the other site does not answer: {why}")))? {
         (system, major) if major == to => Ok(system),
         (_, major) => Err(refused(format!("the other site runs PostgreSQL {major}; upgrade that site first"))),
@@ -159,11 +159,11 @@ pub(super) fn start(run: &Run<'_>, committed: &Unfinished) -> Result<held::Start
     if !in_cib::await_on_disk(committed) {
         return Err(Exit::Attention.because("Pacemaker has not written the CIB to this node's disk; try again"));
     }
-    sweep(&context.cluster, context.options.deadline(10))?;
+    sweep(&context.cluster, context.deadline(10))?;
     if !run.is_standby_site() {
         name_in_history(run, committed);
     }
-    let release = || in_cib::release(&context.cluster, context.options.deadline(10));
+    let release = || in_cib::release(&context.cluster, context.deadline(10));
     start_other_version(run, release)
 }
 
@@ -171,7 +171,7 @@ pub(super) fn start(run: &Run<'_>, committed: &Unfinished) -> Result<held::Start
 fn name_in_history(run: &Run<'_>, Unfinished { node, to, .. }: &Unfinished) {
     let (context, until) = (&run.context, (now() + run.arguments.wait).into());
     let intent = Intent { leaving: Timeline(1), until, who: context.who(), why: Some(format!("to PostgreSQL {to}")) };
-    let _ = promotion_history::set_intent(&context.cluster, node, Some(&intent), context.options.deadline(5));
+    let _ = promotion_history::set_intent(&context.cluster, node, Some(&intent), context.deadline(5));
 }
 
 /// Has Pacemaker start the instances by `release`, and PgBouncer forget the version that has stopped.
@@ -201,6 +201,6 @@ pub(super) fn go_back(run: &Run<'_>) -> Result<held::Started, Error> {
             run.warn(&format!("{left} is not known to be the upgrade's own, and stays; remove it before the next"));
         }
     }
-    let end = || in_cib::end(&context.cluster, context.options.deadline(10));
+    let end = || in_cib::end(&context.cluster, context.deadline(10));
     held::start_all(context, &run.again()?.overview, end, run.arguments.wait)
 }

@@ -8,8 +8,9 @@ use crate::cluster::upgrade::{self as in_cib, Commit};
 use crate::cluster::{ballots, reports};
 use crate::instance::upgrade::{plans, rollback};
 use crate::operator::error::{Error, Exit, Outcome, refused};
+use crate::operator::invocation::wait_for;
 use crate::operator::output::Tone;
-use crate::operator::{change, course, held};
+use crate::operator::{change, held};
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::upgrade::checks::KEEPS_LOGICAL_REPLICATION;
@@ -28,11 +29,11 @@ pub(super) fn run(run: &Run<'_>) -> Outcome {
     if !way_back.is_rolled_back {
         write_old_paths(run, way_back)?;
     } else if run.stage() == Some(Stage::RollingBack) && is_held(run) {
-        course::begin_unasked()?;
+        run.context.invocation.begin_unasked()?;
     } else {
         // Somebody may have enabled the resource after the command was killed.
         if run.stage() == Some(Stage::RollingBack) {
-            in_cib::end(&run.context.cluster, run.context.options.deadline(10))?;
+            in_cib::end(&run.context.cluster, run.context.deadline(10))?;
         }
         run.context.out.say(&format!("the upgrade to PostgreSQL {} is rolled back already", way_back.to));
         return Ok(run.done("none", Times::default()));
@@ -83,7 +84,7 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     outline::show_plan(run, &back);
     show_consequences(run, way_back, &plan, loss);
     let question = format!("Stop the database on all nodes, and go back to PostgreSQL {}?", way_back.from);
-    course::begin(run.arguments.yes, &question, run.node.as_str())?;
+    run.context.invocation.begin(run.arguments.yes, &question, run.node.as_str())?;
 
     // The answer may have taken long, and the new version takes writes until it has stopped.
     let refuse_more_loss = |now: &Run<'_>| match judge(now)? {
@@ -99,8 +100,7 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     let way_back = Some(WayBack { is_rolled_back: true, ..way_back.clone() });
     let commit = Commit { plan: &back, upgrade: &upgrade, record: &record, is_synchronous: false, way_back };
     let context = &stopped.context;
-    in_cib::commit(&context.cluster, &context.snapshot.cib, &commit, context.options.deadline(10))
-        .map_err(unfinished)?;
+    in_cib::commit(&context.cluster, &context.snapshot.cib, &commit, context.deadline(10)).map_err(unfinished)?;
     context.out.step("rolled back: the resource has the old paths and records again");
     Ok(())
 }
@@ -157,7 +157,7 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
         timeline,
         has_unlogged: way_back.has_unlogged,
         serving: progress::serving(status),
-        new_data_here: rollback::new_data(&run.instance, run.context.options.deadline(60)),
+        new_data_here: rollback::new_data(&run.instance, run.context.deadline(60)),
         are_writes_given_up: run.arguments.give_up_writes,
         has_whole_old_data: old_data.is_some(),
         others_with_old_data: others_with_old_data(run, way_back, unlinked),
@@ -207,7 +207,7 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
         }
     }
     let directory = rollback::whole_old_data(plan).ok().flatten();
-    let own = directory.and_then(|it| rollback::end_of(&run.instance, plan, &it, run.context.options.deadline(60)));
+    let own = directory.and_then(|it| rollback::end_of(&run.instance, plan, &it, run.context.deadline(60)));
     match (own, in_cib::old_end(way_back)) {
         (Some(own), Some(wanted)) if own < wanted => run.warn(&format!(
             "this node's old data ends at {}, and the primary had reached {}; unless another node has the rest, the \
@@ -231,7 +231,7 @@ fn warn_of_subscriptions(run: &Run<'_>, way_back: &WayBack) {
     let fate = if way_back.from < KEEPS_LOGICAL_REPLICATION { "are gone" } else { "go on by themselves" };
     let running: Vec<_> = run.overview.status.members.iter().filter(|member| member.holds_its_port()).collect();
     let sql = "select string_agg(subname, ', ' order by subname) as names, count(subname) from pg_subscription";
-    let answers = overview::ask(&run.overview, &running, &[sql.to_owned()], run.context.options.deadline(5));
+    let answers = overview::ask(&run.overview, &running, &[sql.to_owned()], run.context.deadline(5));
     let answer = answers.into_iter().filter_map(|(_, answer)| answer.ok()).find(|it| it.text("count").is_some());
     match answer.as_ref().map(|answer| answer.text("names").unwrap_or_default()) {
         Some("") => {}
@@ -245,9 +245,9 @@ fn stop_all<'a>(run: &Run<'a>, upgrade: &Unfinished) -> Result<Run<'a>, Error> {
     // It keeps its stage if the upgrade still holds it, which shows that the new version has never run.
     if !is_held(run) {
         run.context.out.step("having Pacemaker stop all instances");
-        in_cib::hold(&run.context.cluster, upgrade, run.context.options.deadline(10)).map_err(unfinished)?;
+        in_cib::hold(&run.context.cluster, upgrade, run.context.deadline(10)).map_err(unfinished)?;
     }
-    course::wait_for(run.arguments.wait, || Ok(run.again()?.is_stopped() || course::is_given_up()));
+    wait_for(run.arguments.wait, || Ok(run.again()?.is_stopped() || run.context.invocation.is_given_up()));
     let stopped = run.again().map_err(unfinished)?;
     if stopped.is_stopped() {
         Ok(stopped)
@@ -258,12 +258,15 @@ fn stop_all<'a>(run: &Run<'a>, upgrade: &Unfinished) -> Result<Run<'a>, Error> {
 
 /// Lets the new version start again, with the state that it had `before`. Returns the command's error.
 fn go_on_with_new_version(before: &Run<'_>, stopped: &Run<'_>, why: &Error) -> Error {
-    let (cluster, deadline) = (&stopped.context.cluster, || stopped.context.options.deadline(10));
+    let (cluster, deadline) = (&stopped.context.cluster, || stopped.context.deadline(10));
     let release = || match before.unfinished.as_ref().filter(|it| it.stage == Stage::Committed) {
         Some(upgrade) => in_cib::hold(cluster, upgrade, deadline()).and_then(|()| in_cib::release(cluster, deadline())),
         None => in_cib::end(cluster, deadline()),
     };
-    let started = course::begin_unasked()
+    let started = stopped
+        .context
+        .invocation
+        .begin_unasked()
         .and_then(|()| held::start_all(&stopped.context, &stopped.overview, release, stopped.arguments.wait));
     match started {
         Ok(_) => Exit::Attention.because(format!("nothing was rolled back: {why}")),
@@ -273,7 +276,7 @@ fn go_on_with_new_version(before: &Run<'_>, stopped: &Run<'_>, why: &Error) -> E
 
 /// `run` has the old paths.
 fn start(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
-    let (cluster, deadline) = (&run.context.cluster, || run.context.options.deadline(10));
+    let (cluster, deadline) = (&run.context.cluster, || run.context.deadline(10));
     // The starts set the new directories aside, which a CIB with the new paths could not go back on.
     if !await_on_disk(&way_back.record) {
         return Err(unfinished("Pacemaker has not written the CIB to this node's disk"));

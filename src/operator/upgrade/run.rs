@@ -11,7 +11,7 @@ use crate::instance::upgrade::marker::Upgrade;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::held;
-use crate::operator::options::Options;
+use crate::operator::invocation::Invocation;
 use crate::operator::output::Tone;
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::facts::Overview;
@@ -45,8 +45,8 @@ pub(super) struct Times {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn look(options: &Options, arguments: &'a Arguments) -> Result<Self, Error> {
-        let context = Context::to_change(options)?;
+    pub(super) fn look(invocation: &Invocation, arguments: &'a Arguments) -> Result<Self, Error> {
+        let context = Context::to_change(invocation)?;
         let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
         let node = context.snapshot.here.clone().ok_or_else(|| refused("Pacemaker does not tell this node's name"))?;
         let unfinished = context.definition.meta.get(UPGRADE).and_then(|text| Unfinished::parse(text));
@@ -58,7 +58,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn again(&self) -> Result<Self, Error> {
-        Self::look(&self.context.options, self.arguments)
+        Self::look(&self.context.invocation, self.arguments)
     }
 
     pub(super) fn facts(&self) -> Facts<'_> {

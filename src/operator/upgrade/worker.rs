@@ -1,5 +1,6 @@
 //! `pgbaton upgrade-node`: the process that takes a standby's step, which its agent has been asked for.
 
+use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::Parser;
@@ -7,10 +8,12 @@ use clap::Parser;
 use crate::cluster::upgrade::{self as in_cib, Answer};
 use crate::instance::Instance;
 use crate::instance::upgrade::{pg_upgrade, plans, prepare, rollback};
+use crate::operator::command_line::CommandLine;
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Exit, Outcome};
+use crate::operator::invocation::Invocation;
 use crate::operator::options::Options;
+use crate::operator::turn;
 use crate::policy::upgrade::checks;
 use crate::sys::{Deadline, Pace, flush_log, start_log};
 use crate::types::{LogFormat, UpgradeStep};
@@ -28,10 +31,11 @@ struct Arguments {
 }
 
 /// Nobody reads its output, so it logs.
-pub(in crate::operator) fn work() -> Outcome {
+pub(in crate::operator) fn work(words: &[OsString]) -> Outcome {
     let usage = |_| Exit::Usage.because("the agent runs this for pgbaton upgrade; see pgbaton-upgrades(7)");
-    let Arguments { options, step, id } = Arguments::try_parse_from(std::env::args_os().skip(1)).map_err(usage)?;
-    let context = Context::to_change(&options)?;
+    let Arguments { options, step, id } = Arguments::try_parse_from(words).map_err(usage)?;
+    let invocation = &Invocation::new(options, CommandLine::default());
+    let context = Context::to_change(invocation)?;
     let resource = context.definition.resource.as_str();
     let fields = [("resource", resource), ("action", "upgrade")];
     let is_json = context.definition.parameters().log_format() == Ok(LogFormat::Json);
@@ -41,7 +45,7 @@ pub(in crate::operator) fn work() -> Outcome {
         log::warn!("refusing the upgrade: {why}");
     }
     flush_log();
-    in_cib::publish_answer(&context.cluster, &Answer { id, step, outcome }, options.deadline(10))?;
+    in_cib::publish_answer(&context.cluster, &Answer { id, step, outcome }, invocation.deadline(10))?;
     Ok(Exit::Done)
 }
 
@@ -51,7 +55,7 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<Option<String>,
     // The worker of a command that was killed may still be at it.
     let mut pace = Pace::up_to(Duration::from_millis(200));
     let _alone = loop {
-        match course::lock_upgrade(resource) {
+        match turn::lock_upgrade(resource) {
             Ok(alone) => break alone,
             Err(error) if !pace.step(deadline) => return Err(error.message),
             Err(_) => {}
@@ -64,7 +68,8 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<Option<String>,
     if step == UpgradeStep::Vouch {
         return vouch(context, instance).map(|()| None);
     }
-    let plan = in_cib::plan(&context.cluster, id, context.options.deadline(10)).map_err(|error| error.to_string())?;
+    let plan =
+        in_cib::plan(&context.cluster, id, context.invocation.deadline(10)).map_err(|error| error.to_string())?;
     let plan = plan.ok_or("its command has ended")?;
     let method = plan.method(context.snapshot.here.as_ref().ok_or("Pacemaker does not tell this node's name")?);
     if step == UpgradeStep::Prepare {

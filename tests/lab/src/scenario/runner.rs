@@ -12,7 +12,6 @@ use super::journal::{self, Entry};
 use super::shard::Shard;
 use super::{ALL, REPETITIONS, SHORT, Scenario, Version};
 use crate::cluster::build::{self, Wish};
-use crate::cluster::instances;
 use crate::error::{Error, Result, unexpected};
 use crate::harness::{Lab, evidence, full_strength, proof};
 use crate::{paths, transcripts};

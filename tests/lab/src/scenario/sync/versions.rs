@@ -2,15 +2,13 @@
 //! once with `sync=off`.
 
 use std::path::Path;
-use std::time::Duration;
 
-use super::{ANY_ONE, OFF, ON, bring_back, lose_for_now, record_of_one};
-use crate::cluster::state::RESOURCE;
+use super::{ANY_ONE, OFF, ON, bring_back, lose_for_now};
 use crate::error::unexpected;
 use crate::harness::{Client, Lab};
+use crate::package;
 use crate::scenario::Verdict;
 use crate::scenario::upgrade_and_downgrade::{assert_all_was_read, packages};
-use crate::{package, wait};
 
 pub(crate) fn upgrade(lab: &Lab) -> Verdict {
     let (released, current) = packages(lab)?;
