@@ -37,10 +37,9 @@ pub mod policy {
         }
         pub mod candidacy {
             pub use crate::policy::election::candidacy::{
-                CAME_BACK_ALONE, Disqualification, DoubtFacts, Objection, OnRecord, may_fetch,
+                CAME_BACK_ALONE, Disqualification, DoubtFacts, Objection, OnRecord, doubts_on_return, may_fetch,
                 may_have_been_passed_over, objection, reinstates_itself, score_at_start, stands_again,
             };
-            pub mod doubts_on_return {}
         }
         pub mod catch_up {
             pub use crate::policy::election::catch_up::refuse_stale_votes;
@@ -82,7 +81,7 @@ pub mod policy {
         }
     }
     pub mod follow {
-        pub use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+        pub use crate::policy::standby::follow::FIRST_RELOADABLE_VERSION;
     }
     pub mod rejoin {
         pub mod standing {

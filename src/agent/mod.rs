@@ -2,6 +2,7 @@
 
 mod context;
 mod demote;
+mod event;
 mod fallback;
 mod hooks;
 mod monitor;
@@ -12,6 +13,7 @@ mod reload;
 mod start;
 mod steps;
 mod stop;
+mod timer;
 mod validate;
 mod workers;
 

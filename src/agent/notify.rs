@@ -4,7 +4,7 @@
 //! them run between two commits, so `docs/architecture.md` lists what they may do.
 
 use super::context::{Context, Outcome};
-use super::notes::Event;
+use super::event::Event;
 use super::steps::election::conclusion::{self, Conclusion};
 use super::steps::election::{lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};

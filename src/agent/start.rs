@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::context::{Context, Outcome};
+use super::event::Event;
 use super::fallback::Fallback;
-use super::notes::Event;
 use super::steps::election::{candidacy, unmonitored};
 use super::steps::server::takeover::Check;
 use super::steps::server::{deferred_start, relaunch, startup, unlogged};

@@ -1,7 +1,7 @@
 //! `stop`: leaves no server process behind. It needs no SQL, no cluster and no valid configuration.
 
 use super::context::{Context, Outcome};
-use super::notes::Event;
+use super::event::Event;
 use super::steps::election::final_position::{self, Ended};
 use super::steps::election::{exclusion, unmonitored};
 use super::steps::primary::publication;

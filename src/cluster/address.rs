@@ -1,10 +1,10 @@
-//! The virtual addresses in the CIB, by the rules of [`crate::policy::address`].
+//! The virtual addresses in the CIB, by the rules of [`crate::policy::clients::address`].
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::cib::{Cib, Index, pairs};
-use crate::policy::address::{self, Kind, Limit, Part};
+use crate::policy::clients::address::{self, Kind, Limit, Part};
 use crate::policy::lifecycle::deferred_start::Stop;
 use crate::policy::overview::definition::Definition;
 use crate::types::Element;

@@ -4,7 +4,7 @@
 
 use super::table::{CONNECTIONS, Codec};
 use super::{Cluster, ClusterError, attributes};
-use crate::policy::connections::Connections;
+use crate::policy::clients::connections::Connections;
 use crate::sys::Deadline;
 use crate::types::NodeName;
 

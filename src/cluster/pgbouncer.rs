@@ -10,7 +10,7 @@ pub use super::table::Checkpoint;
 use super::table::{CHECKPOINT, Codec, PAUSED, Row};
 use super::{Cluster, ClusterError, bounded, formats};
 use crate::parameters::Endpoint;
-use crate::policy::pgbouncer::{Pause, Target};
+use crate::policy::clients::pgbouncer::{Pause, Target};
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::Element;
 use crate::types::joined;

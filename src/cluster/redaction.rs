@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::cib::Cib;
 use super::table::UPGRADE_PLAN;
-use crate::policy::secrets::{HIDDEN, Secrets, is_command, is_secret};
+use crate::policy::report::secrets::{HIDDEN, Secrets, is_command, is_secret};
 use crate::types::Element;
 use crate::types::{SharedSettings, is_false, is_true};
 

@@ -15,7 +15,7 @@
 //! # Replication lag
 //!
 //! The primary's private attribute `pgbaton-<resource>-lag`: `<node> <behind> <unreplayed>` for each standby, with
-//! commas between them. The numbers are the upper bounds of [`crate::policy::lag`].
+//! commas between them. The numbers are the upper bounds of [`crate::policy::standby::lag`].
 //!
 //! # Directories kept aside
 //!
@@ -38,9 +38,9 @@ use super::safety_records::write_permanent;
 use super::table::{ABOUT, KEPT, LAG, REASON};
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::policy::condition::Reasons;
-use crate::policy::lag::Lag;
 use crate::policy::next_start::NextStart;
 use crate::policy::reachability::Reachability;
+use crate::policy::standby::lag::Lag;
 use crate::sys::Deadline;
 use crate::types::{About, HbaReport, KeptAside, KeptVersion, LostCommits, NodeName, Pending, Reply, Timeline};
 

@@ -6,7 +6,7 @@ use super::formats::{self, free_text, from_stored_words, stored_words};
 use super::record::{property_words, property_xml, write_properties};
 use super::table::{Codec, Decoded, SCHEDULED};
 use super::{Cluster, ClusterError};
-use crate::policy::overview::schedule::Scheduled;
+use crate::policy::commands::schedule::Scheduled;
 use crate::sys::Deadline;
 use crate::types::{Moment, for_shell};
 

@@ -6,7 +6,7 @@
 use super::formats::{from_stored_words, stored_words};
 use super::table::{Codec, TURN};
 use super::{Cluster, ClusterError, attributes, complete};
-use crate::policy::turn::{Entries, Entry, Stage};
+use crate::policy::commands::turn::{Entries, Entry, Stage};
 use crate::sys::Deadline;
 use crate::types::{Moment, NodeName};
 

@@ -9,7 +9,7 @@ use nix::sys::socket::SockaddrStorage;
 
 use super::Instance;
 use super::peer::{Route, SQL};
-use crate::policy::pgbouncer::Handshake;
+use crate::policy::clients::pgbouncer::Handshake;
 use crate::sys::{Deadline, Program};
 
 /// A packet that is sent while the address moves is lost, and TCP would repeat it only after a second.

@@ -12,10 +12,10 @@ use super::process::environment;
 use super::rejoin::source;
 use super::server::{connect, upstream};
 use crate::instance::psql::{self, Format};
-use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::silence::{Complaint, SilenceKind, is_unprotected};
 use crate::policy::site::upstream::with_local_port;
+use crate::policy::standby::follow::{redirected, wanted};
 use crate::sys::{Deadline, Program, ProgramError, concurrently};
 use crate::types::{Conninfo, Follow};
 

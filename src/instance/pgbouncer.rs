@@ -13,7 +13,7 @@ use super::peer;
 use super::process::environment;
 use crate::instance::psql::{self, Format};
 use crate::parameters::Endpoint;
-use crate::policy::pgbouncer::{Access, Client, Database, Pause, Pooler, QUICK_RETRY, Repair, Target};
+use crate::policy::clients::pgbouncer::{Access, Client, Database, Pause, Pooler, QUICK_RETRY, Repair, Target};
 use crate::policy::silence::SilenceKind;
 use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, Running};
 use crate::types::Moment;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::peer::Answer;
 use crate::instance::server::{failover_slots, standbys};
-use crate::policy::lag::ReplayLags;
 use crate::policy::overview::facts::Server;
+use crate::policy::standby::lag::ReplayLags;
 use crate::types::{Position, Role};
 
 /// The first query gives what `IDENTIFY_SYSTEM` does, for when no WAL sender can be had. A receiver's status is null to

@@ -13,7 +13,7 @@ use super::process::{processes, progress};
 use super::server::{connect, temporary_upstream, upstream};
 use super::{Instance, Session, SqlError};
 use crate::policy::lifecycle::monitor::STANDSTILL;
-use crate::policy::reconnection::{Attempts, Seen, Step, next, only_address};
+use crate::policy::standby::reconnection::{Attempts, Seen, Step, next, only_address};
 use crate::policy::wal_end::is_wait_for_wal;
 use crate::sys::{Deadline, Pace};
 use crate::types::Timeline;

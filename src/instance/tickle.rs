@@ -1,4 +1,4 @@
-//! The packet that makes a client find out that its connection has ended: see [`crate::policy::connections`].
+//! The packet that makes a client find out that its connection has ended: see [`crate::policy::clients::connections`].
 //!
 //! It is a SYN-ACK whose numbers are 0. Linux's connection tracking takes a plain ACK with wrong numbers for invalid, so NAT
 //! would not pass that on. It ignores a SYN-ACK on an established connection (`tcp_conntracks` in nf_conntrack_proto_tcp.c),
@@ -15,7 +15,7 @@ use nix::sys::socket::{
 };
 use nix::sys::time::TimeVal;
 
-use crate::policy::connections::Clients;
+use crate::policy::clients::connections::Clients;
 use crate::sys::Deadline;
 
 /// The length of a TCP header without options.

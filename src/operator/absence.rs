@@ -1,4 +1,4 @@
-//! What `node drain` and `drill` do before a node goes: they ask [`crate::policy::absence`] for every resource, and move
+//! What `node drain` and `drill` do before a node goes: they ask [`crate::policy::commands::absence`] for every resource, and move
 //! the primary away.
 
 use std::time::Duration;
@@ -8,7 +8,7 @@ use super::error::{Error, Exit, refused};
 use super::invocation::Invocation;
 use super::pgbouncer::plan::Pausing;
 use super::{change, explain, switchover};
-use crate::policy::absence::{Absence, IfPrimary};
+use crate::policy::commands::absence::{Absence, IfPrimary};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Findings;
 use crate::policy::overview::pacemaker::Member;

@@ -6,7 +6,7 @@ use super::context::Context;
 use super::error::{Error, Exit};
 use super::invocation::wait_for;
 use crate::cluster::{ClusterError, address, retry, site};
-use crate::policy::address::patience;
+use crate::policy::clients::address::patience;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::sync::target;

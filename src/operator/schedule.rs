@@ -18,7 +18,7 @@ use super::output::Tone;
 use super::time;
 use super::turn::Reach;
 use crate::cluster::{Cluster, schedule};
-use crate::policy::overview::schedule::{BEGUN, LATE, Scheduled};
+use crate::policy::commands::schedule::{BEGUN, LATE, Scheduled};
 use crate::survey::snapshot::Snapshot;
 use crate::sys::{Deadline, Program, now};
 use crate::types::{Moment, NodeName, span};

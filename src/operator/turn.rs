@@ -1,4 +1,4 @@
-//! One command at a time: a lock file keeps out the others of this node, and [`crate::policy::turn`] those of all others.
+//! One command at a time: a lock file keeps out the others of this node, and [`crate::policy::commands::turn`] those of all others.
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write};
@@ -17,8 +17,8 @@ use super::error::{Error, Exit, refused_unchanged};
 use super::output::Output;
 use super::timeouts::Timeouts;
 use crate::cluster::{ClusterError, drills, turn};
+use crate::policy::commands::turn::{Entries, Entry, Rivals, Stage, Verdict};
 use crate::policy::overview::facts::Source;
-use crate::policy::turn::{Entries, Entry, Rivals, Stage, Verdict};
 use crate::survey::snapshot::{Snapshot, Unavailable};
 use crate::sys::{Deadline, Pace, ProgramError, now, read_text, spawn_uninterrupted};
 use crate::types::NodeName;

@@ -50,7 +50,7 @@ use std::collections::BTreeMap;
 
 use super::instance_state::{Activity, InstanceState, Remark};
 use super::lifecycle::raised::{Lower, in_words};
-use super::standby_health::{Course, Health, Stall};
+use crate::policy::standby::standby_health::{Course, Health, Stall};
 use crate::types::{NodeName, Role};
 
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.

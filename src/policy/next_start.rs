@@ -5,8 +5,8 @@
 
 use core::net::IpAddr;
 
-use super::listening::{self, Lack};
 use super::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaints};
+use crate::policy::clients::listening::{self, Lack};
 use crate::types::{Conninfo, NodeName, StandbyNames, excerpt};
 
 const LISTEN_ADDRESSES: &str = "listen_addresses";

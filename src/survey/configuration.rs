@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::cluster::cib::{Cib, Index};
 use crate::cluster::{Cluster, address, promotion_history};
-use crate::policy::address::Part;
+use crate::policy::clients::address::Part;
 use crate::policy::doctor::facts::{Address, Configuration, Device, Run};
 use crate::policy::overview::definition::{Definition, Operation};
 use crate::types::Element;

@@ -22,7 +22,7 @@ use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, 
 use crate::cluster::{corosync, fencer};
 use crate::instance::files::entry;
 use crate::instance::server::connect;
-use crate::policy::address;
+use crate::policy::clients::address;
 use crate::policy::condition::Reasons;
 use crate::policy::findings::facts::{Facts, HeldClients, UnfinishedChange};
 use crate::policy::next_start::NextStart;

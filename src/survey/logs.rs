@@ -11,7 +11,7 @@ use flate2::read::MultiGzDecoder;
 
 use super::server_messages::{Filter, Format};
 use crate::instance::Instance;
-use crate::policy::log_time::Calendar;
+use crate::policy::report::log_time::Calendar;
 use crate::policy::server_messages::Known;
 use crate::sys::{Deadline, Owner, Program, ProgramError, open_untrusted, read_as};
 use crate::types::{Moment, size};

@@ -8,7 +8,6 @@ use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, r
 use crate::instance::files::pidfile;
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL, addresses_of};
 use crate::instance::{Instance, portrait};
-use crate::policy::lag::ReplayLags;
 use crate::policy::overview::definition::{Definition, RESTORED_ON};
 use crate::policy::overview::facts::{Overview, Published, Server, Source};
 use crate::policy::overview::pacemaker::Status;
@@ -16,6 +15,7 @@ use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::policy::silence::Complaint;
 use crate::policy::silence::Silence;
 use crate::policy::silence::SilenceKind::{self, Unproven};
+use crate::policy::standby::lag::ReplayLags;
 use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::{Follow, NodeName, Role};
 

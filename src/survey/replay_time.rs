@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use super::overview;
 use crate::instance::portrait;
-use crate::policy::lag::NEGLIGIBLE;
 use crate::policy::lifecycle::progress::time_left;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
+use crate::policy::standby::lag::NEGLIGIBLE;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName};
 

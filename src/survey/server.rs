@@ -10,7 +10,7 @@ use crate::instance::server::{loaded, observe, replay, upstream};
 use crate::instance::{Following, Instance, Session, Watch};
 use crate::policy::condition::{Condition, Interruption, Replay};
 use crate::policy::lifecycle::monitor::{Answer, answer};
-use crate::policy::standby_health::Hold;
+use crate::policy::standby::standby_health::Hold;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, Failure, Role, State};
 

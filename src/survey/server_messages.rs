@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::policy::log_time::stamp_in;
+use crate::policy::report::log_time::stamp_in;
 use crate::policy::server_messages::{Known, Label, Message, is_of_known_program, or_hidden};
 use crate::sys::server_log::formats::{self, Record, without_sqlstate};
 

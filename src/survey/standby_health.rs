@@ -1,4 +1,4 @@
-//! The facts for [the health of the local standby](crate::policy::standby_health). One that has caught up or advances
+//! The facts for [the health of the local standby](crate::policy::standby::standby_health). One that has caught up or advances
 //! costs no further query.
 
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::instance::server::replay::{self, Startup};
 use crate::instance::wal::{history_files, timelines};
 use crate::instance::{Following, Instance, Session};
 use crate::policy::lifecycle::progress::STALLED;
-use crate::policy::standby_health::{Course, Facts, Hold, Progress, judge};
+use crate::policy::standby::standby_health::{Course, Facts, Hold, Progress, judge};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{History, Position};
 

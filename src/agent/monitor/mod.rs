@@ -8,7 +8,7 @@ use std::time::Duration;
 use self::duties::{CHECKS, DUTIES};
 use self::duty::{Kind, Server};
 use super::context::{Context, Outcome};
-use super::notes::Event;
+use super::event::Event;
 use super::steps::clients::listing;
 use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::report::{self, healthy};

@@ -6,13 +6,12 @@
 //! In the file most parts are merged into one JSON object, as every release reads it, so a stored name must be unique
 //! among all parts. Unknown names are ignored: a new field needs no new format. [`notebook`] reads and writes the file.
 
-mod event;
 mod logged;
 pub(super) mod notebook;
-mod timer;
 
 use serde::{Deserialize, Serialize};
 
+use super::event::Event;
 use super::steps::archive::notes::ArchivingNotes;
 use super::steps::change::notes::{AboutNotes, ConfigurationNotes, HbaNotes, NextStartNotes, RequestNotes};
 use super::steps::clients::notes::ClientNotes;
@@ -29,8 +28,6 @@ use super::steps::slots::notes::{KeepSizeNotes, SlotNotes};
 use super::steps::subscriptions::notes::SubscriptionNotes;
 use super::steps::sync::notes::{StandbyNamesNotes, SyncNotes};
 use super::steps::warnings::notes::WarningNotes;
-pub(super) use event::Event;
-pub(super) use timer::Timer;
 
 /// The format of the notes. Those without one are in format 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +41,7 @@ impl Default for Version {
 }
 
 /// The notes of one resource on this node. A time that a policy judges is in milliseconds since boot; any other is a
-/// [`Timer`].
+/// [`Timer`](super::timer::Timer).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Notes {

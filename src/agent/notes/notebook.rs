@@ -17,8 +17,10 @@ use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use nix::unistd::geteuid;
 use serde::Deserialize;
 
-use super::{Event, Notes, Timer, Version};
+use super::{Notes, Version};
+use crate::agent::event::Event;
 use crate::agent::steps::server::notes::Postmaster;
+use crate::agent::timer::Timer;
 use crate::sys::{Memo, ms_since_boot, repeats, replace_atomically, write_new};
 
 /// What must keep its name and form in every format. Without it a primary that was downgraded could not prove that the agent

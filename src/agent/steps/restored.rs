@@ -6,8 +6,8 @@ use crate::instance::Session;
 use crate::instance::directories::restored;
 use crate::instance::peer::{PHYSICAL, Route};
 use crate::policy::election::durable::Durable;
-use crate::policy::follow::address;
 use crate::policy::restore::vote_of_restored;
+use crate::policy::standby::follow::address;
 use crate::survey::node::ONE_LOOK;
 use crate::types::{Failure, Position, Role, Vote};
 

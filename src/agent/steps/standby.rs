@@ -12,7 +12,7 @@ use crate::instance::server::reads;
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
-use crate::policy::standby_health::{Course, Health, Stall};
+use crate::policy::standby::standby_health::{Course, Health, Stall};
 use crate::survey::server;
 use crate::sys::Deadline;
 use crate::types::Role;

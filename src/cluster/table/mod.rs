@@ -22,14 +22,14 @@ use values::InModule;
 
 use crate::policy::archive::extent::Extent;
 use crate::policy::archive::files::WalSet;
-use crate::policy::connections::Connections;
+use crate::policy::clients::connections::Connections;
+use crate::policy::clients::pgbouncer::Pause;
+use crate::policy::commands::schedule::Scheduled;
+use crate::policy::commands::turn::Entry;
 use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
 use crate::policy::overview::drain::Drain;
-use crate::policy::overview::schedule::Scheduled;
-use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;
 use crate::policy::site::readiness::TicketRequest;
-use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::policy::upgrade::rollback::WayBack;

@@ -18,9 +18,9 @@ use crate::instance::psql::{self, Format};
 use crate::instance::server::login::read_private;
 use crate::instance::{Instance, prepared};
 use crate::parameters::Endpoint;
-use crate::policy::follow::wanted;
 use crate::policy::login::{PassfileKey, password};
 use crate::policy::site::upstream::{is_for_other_site, to_other_site, with_local_port};
+use crate::policy::standby::follow::wanted;
 use crate::sys::{Deadline, Owner, Program};
 use crate::types::{Conninfo, NodeName};
 

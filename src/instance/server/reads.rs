@@ -2,7 +2,7 @@
 
 use super::error::SqlError;
 use super::session::Session;
-use crate::policy::health::Unfit;
+use crate::policy::clients::health::Unfit;
 use crate::sys::Deadline;
 
 const REPLAY: &str = "select current_setting('recovery_min_apply_delay') <> '0' as is_delayed, \

@@ -10,7 +10,7 @@ use crate::instance::process::processes::{self, arguments};
 use crate::instance::process::procfs::{is_client, title};
 use crate::instance::process::progress::{self, recovery_is_suspended, titled, watch_startup};
 use crate::policy::settings::{RECOVERY_TARGETS, is_without_targets, recovery_target};
-use crate::policy::standby_health::Hold;
+use crate::policy::standby::standby_health::Hold;
 use crate::policy::wal_end::is_wait_for_wal;
 use crate::sys::Deadline;
 

@@ -7,7 +7,7 @@ use super::row::Row;
 use super::session::Session;
 use crate::instance::process::shutdown::Decoding;
 use crate::instance::wal::segments::parse_segment_name;
-use crate::policy::lag::ReplayLags;
+use crate::policy::standby::lag::ReplayLags;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName, SenderState, Timeline};
 

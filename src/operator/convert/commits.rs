@@ -7,7 +7,7 @@ use crate::instance::Instance;
 use crate::instance::files::{data_directory, settings};
 use crate::ocf::ADVISED;
 use crate::operator::error::{Error, refused};
-use crate::policy::convert::{Commits, SyncChoice};
+use crate::policy::commands::convert::{Commits, SyncChoice};
 use crate::policy::overview::definition::Definition;
 use crate::policy::sync::checks::{complaint_of_instance, complaint_of_name};
 use crate::sys::Deadline;

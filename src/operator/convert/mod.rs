@@ -11,7 +11,7 @@ use crate::cluster::cib::{Cib, Index};
 use crate::cluster::{address, scheduler};
 use crate::ocf::ADVISED;
 use crate::operator::invocation::Invocation;
-use crate::policy::convert::{self, Agent, Commits, Fate, SyncChoice, afterwards, fate};
+use crate::policy::commands::convert::{self, Agent, Commits, Fate, SyncChoice, afterwards, fate};
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::Presence;

@@ -22,7 +22,7 @@ use crate::cluster::{drain, preference};
 use crate::operator::invocation::Invocation;
 use crate::operator::one_at_a_time;
 use crate::operator::one_at_a_time::Repeated;
-use crate::policy::absence::IfPrimary;
+use crate::policy::commands::absence::IfPrimary;
 use crate::policy::doctor::node::units;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Finding, Sheet};

@@ -9,7 +9,7 @@ use crate::cluster::{drills, reports};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::invocation::wait_for;
-use crate::policy::drill::{MAY_ANSWER, Progress, Situation, may_have_reset_itself};
+use crate::policy::commands::drill::{MAY_ANSWER, Progress, Situation, may_have_reset_itself};
 use crate::types::{NodeName, is_true, listed, span};
 
 const BETWEEN_REPORTS: Duration = Duration::from_secs(60);

@@ -4,7 +4,7 @@ use std::io::{BufRead, Read};
 
 use serde_json::Value;
 
-use crate::policy::health::{Replication, Wanted};
+use crate::policy::clients::health::{Replication, Wanted};
 use crate::types::{Role, parse_size, percent_decoded};
 
 /// A status code with its phrase.

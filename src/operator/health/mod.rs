@@ -12,7 +12,7 @@ use super::error::{Exit, Outcome};
 use super::output::Tone;
 use crate::instance::listener::Socket;
 use crate::operator::invocation::Invocation;
-use crate::policy::health::{Facts, Health, Wanted, judge, judge_draining};
+use crate::policy::clients::health::{Facts, Health, Wanted, judge, judge_draining};
 use crate::survey::monitoring::{health_facts, is_draining, is_standby_leader, primary_name};
 use crate::sys::{Deadline, in_time};
 use crate::types::{Role, parse_size};

@@ -18,7 +18,7 @@ use super::site;
 use crate::cluster::{corosync, reports, zones};
 use crate::instance::{Following, Instance, Receiver, Sending};
 use crate::operator::invocation::Invocation;
-use crate::policy::lag::ReplayLags;
+use crate::policy::standby::lag::ReplayLags;
 use crate::survey::monitoring::{Readings, metrics};
 use crate::survey::snapshot::is_root;
 use crate::sys::{now, replace_atomically, write_new};

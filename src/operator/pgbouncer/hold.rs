@@ -11,7 +11,7 @@ use crate::instance::pgbouncer::{self, ConsoleError};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::output::{Output, Tone};
-use crate::policy::pgbouncer::{DRAIN, Handshake, Pause, Readiness, Target, Whereabouts, is_time_to_ask};
+use crate::policy::clients::pgbouncer::{DRAIN, Handshake, Pause, Readiness, Target, Whereabouts, is_time_to_ask};
 use crate::sys::{Background, Deadline, Pace, each_concurrently, now, start_own_command};
 use crate::types::{span, stable_hash};
 
@@ -110,7 +110,7 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
     Ok(resumer)
 }
 
-/// Rule 5 of [`crate::policy::pgbouncer`]. Clients are still served. A PgBouncer that never stops logging in is paused
+/// Rule 5 of [`crate::policy::clients::pgbouncer`]. Clients are still served. A PgBouncer that never stops logging in is paused
 /// regardless, since that harms at most the clients that arrive in the milliseconds after `RESUME`.
 fn end_logins(context: &Context, resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
     let (instance, addresses) = (&resumer.instance, &plan.addresses);

@@ -11,8 +11,8 @@ use crate::instance::{Instance, address, pgbouncer};
 use crate::operator::context::Context;
 use crate::operator::invocation::wait_for;
 use crate::parameters::Endpoint;
-use crate::policy::address::{ips, patience};
-use crate::policy::pgbouncer::{Access, Database, Pooler, QUICK_RETRY, Repair, Target};
+use crate::policy::clients::address::{ips, patience};
+use crate::policy::clients::pgbouncer::{Access, Database, Pooler, QUICK_RETRY, Repair, Target};
 use crate::sys::{Deadline, Pace, concurrently, each_concurrently};
 
 /// How long the virtual address may take to follow the promotion, unless a cloud moves it.

@@ -9,7 +9,7 @@ use crate::instance::address::Probe;
 use crate::instance::pgbouncer::{self, Console, Reply, Resuming};
 use crate::operator::context::Context;
 use crate::parameters::Endpoint;
-use crate::policy::pgbouncer::{Handshake, Pause, Target};
+use crate::policy::clients::pgbouncer::{Handshake, Pause, Target};
 use crate::sys::{Background, Deadline, each_concurrently};
 use crate::types::joined;
 

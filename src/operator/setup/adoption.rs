@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::server::Server;
 use crate::instance::installation;
 use crate::operator::error::{Error, refused};
-use crate::policy::listening;
+use crate::policy::clients::listening;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::admission::{Admission, Existing, open_lines};
 use crate::policy::setup::configuration::{NEEDS, SLOT_BOUND, unmet};

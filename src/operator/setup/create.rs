@@ -26,7 +26,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::invocation::Invocation;
 use crate::operator::options::duration;
 use crate::operator::turn::Reach;
-use crate::policy::listening;
+use crate::policy::clients::listening;
 use crate::policy::setup::commits::Commits;
 use crate::policy::setup::configuration::FOR_SEVERAL_HOSTS;
 use crate::sys::Program;

@@ -8,7 +8,7 @@ use super::{sbd, secrets};
 use crate::cluster::cib::Cib;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::secrets::is_secret;
+use crate::policy::report::secrets::is_secret;
 use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, missing_levels};
 use crate::sys::Program;
 use crate::types::Element;

@@ -18,7 +18,7 @@ use crate::instance::prepared::{filled_tls_directory, tls_directory};
 use crate::operator::error::{Error, refused};
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::Pairs;
-use crate::policy::secrets::is_command;
+use crate::policy::report::secrets::is_command;
 use crate::policy::setup::admission::{Admission, Request, admit, own_beginnings};
 use crate::policy::setup::configuration::{
     Encryption, conninfo, last_includes, reads_shared_settings_last, setting_line, unmet, without_lines,

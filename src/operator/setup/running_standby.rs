@@ -19,7 +19,7 @@ use super::units;
 use crate::instance::address;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::invocation::wait_for;
-use crate::policy::listening;
+use crate::policy::clients::listening;
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::setup::admission::own_beginnings;
 use crate::policy::setup::configuration::{authenticates_server, copying_slot, joining_slot};

@@ -15,9 +15,9 @@ use crate::operator::accept_loss;
 use crate::operator::context::{Context, named};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::output::Tone;
+use crate::policy::commands::switchover::{check_target, choose_target, movable_primary};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::access::unreached_primary;
-use crate::policy::overview::switchover::{check_target, choose_target, movable_primary};
 use crate::types::{NodeName, Position, for_shell};
 
 /// What every standby of such a primary has.

@@ -1,7 +1,7 @@
 //! Whether a failover would wake the clients of the virtual address.
 
 use super::facts::get;
-use crate::policy::connections::MOST;
+use crate::policy::clients::connections::MOST;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip, only_if};
 

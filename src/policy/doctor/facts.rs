@@ -3,8 +3,8 @@
 use core::net::IpAddr;
 use std::time::Duration;
 
+use crate::policy::clients::pgbouncer::{Pause, Pooler};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::pgbouncer::{Pause, Pooler};
 use crate::policy::silence::Silence;
 use crate::policy::site::facts::View;
 use crate::types::NodeName;

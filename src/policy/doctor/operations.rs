@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::facts::get;
-use crate::policy::address::Part;
+use crate::policy::clients::address::Part;
 use crate::policy::findings::cures::{add_operation, modify};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip};

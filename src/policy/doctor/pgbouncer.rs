@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::policy::address::{CLOUD_PAUSE, outlasts_pause};
+use crate::policy::clients::address::{CLOUD_PAUSE, outlasts_pause};
+use crate::policy::clients::pgbouncer::{Access, Pooler, no_address};
 use crate::policy::findings::cures::set_parameter;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip};
-use crate::policy::pgbouncer::{Access, Pooler, no_address};
 use crate::types::span;
 
 pub fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::facts::{get, major};
+use crate::policy::clients::listening;
 use crate::policy::findings::cures::{listen_everywhere_now, set_parameter};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::lifecycle::raised::SIZES;
-use crate::policy::listening;
 use crate::policy::overview::commits;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::slots::plan::{BOUNDED_FROM, advice};

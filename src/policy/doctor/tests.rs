@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::facts::{Address, Configuration, Corosync, Device, Leftovers, Local, Run, Systemd};
-use crate::policy::address::{Kind, Limit, Part};
+use crate::policy::clients::address::{Kind, Limit, Part};
 use crate::policy::findings::facts::{Admission, Facts};
 use crate::policy::findings::planned_move;
 use crate::policy::findings::row::{Applies, Check};

@@ -24,7 +24,7 @@ use super::coverage::{covered, is_unacknowledged, lapsed_at};
 use super::durable::Durable;
 use super::final_position::fork_binds;
 use super::rules::{Ground, Poll, Verdict, binding, has_diverged, judge};
-use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+use crate::policy::standby::follow::FIRST_RELOADABLE_VERSION;
 use crate::types::{NodeName, Reach, SystemId, Timeline, Vote};
 
 /// One attempt to promote a node.

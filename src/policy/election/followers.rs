@@ -17,7 +17,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::scores::Connected;
-use crate::policy::standby_health::{Progress, judge_receiver};
+use crate::policy::standby::standby_health::{Progress, judge_receiver};
 use crate::types::{Lsn, NodeName, SenderState};
 
 /// The nodes that should stream from this primary. `members` are the nodes of the cluster, if known.

@@ -5,7 +5,7 @@ use core::net::IpAddr;
 use super::cures;
 use super::facts::{Admission, Facts};
 use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
-use crate::policy::listening;
+use crate::policy::clients::listening;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::overview::unreachable;
 use crate::types::{NodeName, Role, SharedSettings, excerpt, listed};

@@ -1,7 +1,7 @@
 //! srv1 is the primary, and the commands run on srv3.
 
 use super::*;
-use crate::policy::address::{Kind, Limit, Part};
+use crate::policy::clients::address::{Kind, Limit, Part};
 use crate::policy::findings::gate::{Operation, permit};
 use crate::policy::findings::views::Findings;
 use crate::policy::overview::sample::{Change, changed, node, server};

@@ -6,10 +6,10 @@ use super::cures;
 use super::facts::Facts;
 use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::change::cure::{self, Cure};
+use crate::policy::commands::schedule::LATE;
 use crate::policy::next_start::{Harm, NextStart};
 use crate::policy::overview::commits;
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::policy::overview::schedule::LATE;
 use crate::policy::sync::target::Wish;
 use crate::types::{NodeName, listed};
 

@@ -4,12 +4,12 @@ use super::cures::{self, READ_OPERATIONS};
 use super::facts::Facts;
 use super::instances::with_reason;
 use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::commands::loss::{Loss, may_end_by_itself};
+use crate::policy::failover::outlook;
 use crate::policy::instance_state::Activity;
 use crate::policy::overview::commits;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Source;
-use crate::policy::overview::loss::{Loss, may_end_by_itself};
-use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::types::{NodeName, Recorded, SyncMode, for_shell, listed};
 

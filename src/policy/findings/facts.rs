@@ -6,26 +6,26 @@ use std::time::Duration;
 
 use super::sheet::{Checked, Grade, Sheet, Skip};
 use crate::parameters::Parameters;
-use crate::policy::address::Part;
+use crate::policy::clients::address::Part;
+use crate::policy::clients::listening::is_meant_for;
+use crate::policy::clients::pgbouncer::Pause;
+use crate::policy::commands::schedule::Scheduled;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{
     Answers, BackupTool, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd,
 };
 use crate::policy::doctor::facts::{Leftovers, get};
-use crate::policy::lag::ReplayLags;
-use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::policy::overview::schedule::Scheduled;
 use crate::policy::overview::votes::{FailedFencing, QuorumDevice, Votes};
-use crate::policy::pgbouncer::Pause;
 use crate::policy::reachability::Reachability;
 use crate::policy::silence::{Complaint, Silence};
 use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
+use crate::policy::standby::lag::ReplayLags;
 use crate::policy::sync::zones::Zones;
 use crate::policy::upgrade::rollback::WayBack;
 use crate::policy::warnings::{Collations, Forewarnings};

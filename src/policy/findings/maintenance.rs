@@ -4,8 +4,8 @@ use super::cures::{self, READ_OPERATIONS};
 use super::facts::Facts;
 use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
 use crate::policy::doctor::facts::get;
+use crate::policy::failover::outlook::{interruption, unwatched_loss};
 use crate::policy::overview::definition::Operation;
-use crate::policy::overview::outlook::{interruption, unwatched_loss};
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{Role, is_true};
 

@@ -154,10 +154,10 @@ pub mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::policy::commands::switchover::choose_target;
     use crate::policy::findings::gate::{Operation, loss_by_any_move, permit};
     use crate::policy::findings::views::Findings;
     use crate::policy::overview::sample::{changed, node, server};
-    use crate::policy::overview::switchover::choose_target;
 
     /// srv1 has nothing that a move would destroy.
     pub fn harmless() -> PlannedMove {

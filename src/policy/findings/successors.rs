@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::facts::Facts;
 use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::failover::outlook::keeps_quorum;
 use crate::policy::overview::commits::{self, Commits, OwnSetting, Wait};
-use crate::policy::overview::outlook::keeps_quorum;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::silence::SilenceKind;
 use crate::policy::sync::guards::covers;

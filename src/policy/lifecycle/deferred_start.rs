@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::policy::address::{Part, ips};
+use crate::policy::clients::address::{Part, ips};
 use crate::policy::overview::definition::Definition;
 use crate::types::{NodeName, Role};
 
@@ -100,7 +100,7 @@ pub fn need_while_waiting(own: &NodeName, candidate: &NodeName, picked: Option<&
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::address::{Kind, Limit};
+    use crate::policy::clients::address::{Kind, Limit};
     use crate::policy::overview::definition::{Operation, Pairs};
 
     fn leaving(monitored: Option<Role>, successor: Successor) -> Option<(usize, u64)> {

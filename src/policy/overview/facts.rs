@@ -8,9 +8,9 @@ use crate::policy::election::ballots::Ballots;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::Scores;
 use crate::policy::instance_state::Activity;
-use crate::policy::lag::Lag;
 use crate::policy::silence::{Silence, SilenceKind};
-use crate::policy::standby_health::Course;
+use crate::policy::standby::lag::Lag;
+use crate::policy::standby::standby_health::Course;
 use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 
 /// Where the cluster configuration was read.

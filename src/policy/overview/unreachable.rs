@@ -1,8 +1,8 @@
 //! Which servers are out of the other nodes' reach, by what their agents have published?
 
 use super::facts::{Overview, Published};
-use super::forecast::Election;
 use super::pacemaker::Member;
+use crate::policy::failover::forecast::Election;
 use crate::policy::reachability::Reachability;
 use crate::types::{NodeName, Role};
 

@@ -1,8 +1,8 @@
 //! What a server's configuration needs for the cluster. A value of the administrator's that serves is left alone.
 
-use crate::policy::listening;
+use crate::policy::clients::listening;
 use crate::policy::overview::definition::Pairs;
-use crate::policy::secrets::{is_command, is_secret};
+use crate::policy::report::secrets::{is_command, is_secret};
 use crate::types::{Conninfo, ConninfoError, NodeName, SlotName, quoted};
 
 /// A setting that the cluster depends on.

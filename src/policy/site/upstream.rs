@@ -9,7 +9,7 @@
 //! The others name the standby leader's node, because a connection to an address that has moved hangs until it times out.
 
 use crate::parameters::{Endpoint, Parameters};
-use crate::policy::follow::wanted;
+use crate::policy::standby::follow::wanted;
 use crate::types::{Conninfo, NodeName};
 
 /// A socket directory that never exists. An empty `primary_conninfo` would lose the credentials.

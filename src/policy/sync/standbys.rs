@@ -48,7 +48,7 @@ use serde::{Deserialize, Serialize};
 use super::sending::{Connection, Look, Sender, has_lasted};
 use super::target::Wish;
 use crate::policy::instance_state::InstanceState;
-use crate::policy::standby_health::{Progress, judge_receiver};
+use crate::policy::standby::standby_health::{Progress, judge_receiver};
 use crate::types::{Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames};
 
 /// A standby that lacks more bytes than this is far behind.

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 use crate::policy::archive::ArchiveMode;
 use crate::policy::archive::readings::ArchiveReadings;
 use crate::types::{Lsn, Timeline};

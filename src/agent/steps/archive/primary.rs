@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use super::round::Round;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::{archive, members};
 use crate::instance::archive::status::{self, Wal};
 use crate::instance::archive::unarchived;
@@ -18,7 +18,7 @@ use crate::policy::archive::files::{WalFile, WalSet};
 use crate::policy::archive::placeholders;
 use crate::policy::archive::readings::ArchiveGap;
 use crate::policy::archive::refusal::Kept;
-use crate::policy::follow::address;
+use crate::policy::standby::follow::address;
 use crate::types::{Failure, History, Lsn, NodeName, Position};
 
 /// Reading the standbys' offers runs a program, and a healthy cluster has none.

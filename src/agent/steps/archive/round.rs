@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::notes::ArchivingNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::{archive, finish};
 use crate::instance::Session;
 use crate::instance::archive::status::{self, Wal};

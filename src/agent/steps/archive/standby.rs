@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::round::Round;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::archive;
 use crate::instance::Following;
 use crate::instance::archive::status::Wal;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::about;
 use super::notes::HbaNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::instance::files::settings;
 use crate::instance::files::shared_hba::{HbaFiles, changed_at, rules_in};
 use crate::instance::process::processes;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::about;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::reports::next_start::fields;
 use crate::instance::Session;
 use crate::instance::process::processes;

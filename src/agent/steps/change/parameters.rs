@@ -1,7 +1,7 @@
 //! Makes new parameters take effect at once.
 
 use crate::agent::context::Context;
-use crate::agent::notes::Event;
+use crate::agent::event::Event;
 use crate::types::Follow;
 
 /// Every action reads the parameters anew, but some checks are only made now and then. So after a change, the notes

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use super::notes::ClientNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{self, ClusterError, members};
 use crate::instance::process::connections;
 use crate::instance::server::clients;
 use crate::instance::{Session, address};
-use crate::policy::connections::Connections;
+use crate::policy::clients::connections::Connections;
 use crate::sys::Deadline;
 use crate::types::stable_hash;
 

@@ -4,7 +4,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 use crate::types::NodeName;
 
 /// The list of connections that this primary has given to the other nodes.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::agent::context::Context;
 use crate::cluster::connections;
 use crate::instance::{address, tickle};
-use crate::policy::connections::{Clients, Connections};
+use crate::policy::clients::connections::{Clients, Connections};
 use crate::sys::{Deadline, Program, detach, each_concurrently};
 use crate::types::Failure;
 

@@ -14,7 +14,7 @@ use crate::instance::process::progress;
 use crate::instance::server::{replay, temporary_upstream, upstream};
 use crate::instance::wal::reach;
 use crate::instance::{Session, TemporaryUpstream, peer, position};
-use crate::policy::follow::address;
+use crate::policy::standby::follow::address;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
 

@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 use crate::ocf::Operation;
 use crate::sys::ms_since_boot;
 use crate::types::{NodeName, Timeline};

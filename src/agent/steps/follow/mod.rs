@@ -14,7 +14,7 @@ use crate::instance::files::data_directory;
 use crate::instance::server::{observe, upstream};
 use crate::instance::{Session, Upstream};
 use crate::ocf::{Moment, Operation};
-use crate::policy::follow::{FIRST_RELOADABLE_VERSION, address, leader, named, wanted};
+use crate::policy::standby::follow::{FIRST_RELOADABLE_VERSION, address, leader, named, wanted};
 use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 

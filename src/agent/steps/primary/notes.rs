@@ -16,10 +16,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
 use crate::agent::steps::server::notes::Postmaster;
+use crate::agent::timer::Timer;
 use crate::ocf::Operation;
-use crate::policy::standby_health::Progress;
+use crate::policy::standby::standby_health::Progress;
 
 use crate::types::{Lsn, NodeName, Position, Timeline};
 

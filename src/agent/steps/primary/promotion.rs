@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::notes::PromotionNote;
 use crate::agent::context::{Context, out_of_time};
-use crate::agent::notes::Event;
+use crate::agent::event::Event;
 use crate::agent::steps::election::confirmation::{self, Confirmation, Elected};
 use crate::agent::steps::election::poll;
 use crate::agent::steps::election::reservation::{self, Reserved};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::notes::HistoryNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{ClusterError, promotion_history};
 use crate::ocf::Operation;

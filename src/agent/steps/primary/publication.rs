@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use super::promotion_history;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Notes, Timer};
+use crate::agent::event::Event;
+use crate::agent::notes::Notes;
 use crate::agent::steps::checks;
+use crate::agent::timer::Timer;
 use crate::cluster::{covered, finish, record, reports, wal_retention};
 use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
@@ -13,7 +15,7 @@ use crate::instance::wal::timelines;
 use crate::instance::{Sending, Session};
 use crate::policy::archive::ArchiveMode;
 use crate::policy::election::durable::Durable;
-use crate::policy::lag::{Lag, to_publish};
+use crate::policy::standby::lag::{Lag, to_publish};
 use crate::sys::{Deadline, Running};
 use crate::types::{Failure, Record, Stored, Timeline};
 

@@ -3,7 +3,7 @@
 
 use super::promotion::now_ms;
 use crate::agent::context::Context;
-use crate::agent::notes::Event;
+use crate::agent::event::Event;
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::election::confirmation::{self, Resumption};
 use crate::agent::steps::server::takeover::{self, Check};

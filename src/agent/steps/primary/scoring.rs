@@ -7,10 +7,12 @@ use super::disqualifications::{self, Look, away_for};
 use super::notes::ScoreMemory;
 use super::publication;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Notes, Timer};
+use crate::agent::event::Event;
+use crate::agent::notes::Notes;
 use crate::agent::steps::reachability;
 use crate::agent::steps::server::takeover;
 use crate::agent::steps::slots::copies;
+use crate::agent::timer::Timer;
 use crate::cluster::{ClusterError, members, scores};
 use crate::instance::process::progress;
 use crate::instance::server::standbys;
@@ -21,9 +23,9 @@ use crate::policy::election::followers::{
     count_streaming, expected, is_stalled, is_starting, note_progress, publishes_oldest_wal, switches_segment,
 };
 use crate::policy::election::scores::{Connected, Plan, View, plan};
-use crate::policy::lag;
 use crate::policy::lifecycle::monitor::{FLUSH_HANGS, FlushSeen, unflushed_since};
 use crate::policy::lifecycle::progress::{ALL, CLOSE};
+use crate::policy::standby::lag;
 use crate::survey::peers::{connected_as, names_of_close};
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{ExitCode, Failure, Lsn, NodeName, Position, Score};

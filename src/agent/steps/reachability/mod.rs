@@ -9,13 +9,13 @@ use std::time::Duration;
 use self::notes::ReachabilityNotes;
 use super::change::about;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::members;
 use crate::instance::Session;
 use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
 use crate::instance::server::{standbys, upstream};
-use crate::policy::follow::address;
 use crate::policy::reachability::Unreached;
+use crate::policy::standby::follow::address;
 use crate::sys::{Deadline, concurrently, each_concurrently};
 use crate::types::{Conninfo, NodeName, Role};
 

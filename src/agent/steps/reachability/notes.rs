@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::policy::reachability::Unreached;
 use crate::types::NodeName;
 

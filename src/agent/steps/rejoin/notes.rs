@@ -4,7 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 use crate::types::Timeline;
 
 /// What was tried for a standby that is too far behind, and how this node was promoted.

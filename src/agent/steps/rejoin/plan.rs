@@ -5,11 +5,11 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::cluster::members;
 use crate::instance::wal::reach;
-use crate::policy::follow::address;
 use crate::policy::rejoin::attempt::{self, Attempt};
 use crate::policy::rejoin::plan::{Allowance, Plan, Primary, Work};
 use crate::policy::rejoin::shown::{doing, kind_of};
 use crate::policy::rejoin::standing::{Remedy, Trouble, after_attempt, remedy};
+use crate::policy::standby::follow::address;
 use crate::sys::repeats::NEWS;
 use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
 

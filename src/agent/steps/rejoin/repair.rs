@@ -4,8 +4,8 @@
 use super::notes::ArchiveNote;
 use super::{plan, worker};
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
 use crate::agent::steps::server::{overrides, stopping};
+use crate::agent::timer::Timer;
 use crate::cluster::state;
 use crate::instance::Session;
 use crate::instance::directories::restored;

@@ -13,13 +13,13 @@ use crate::instance::process::{processes, progress};
 use crate::instance::server::{connect, upstream};
 use crate::instance::wal::{history_files, reach, timelines};
 use crate::instance::{Following, Session, position};
-use crate::policy::lag::NEGLIGIBLE;
 use crate::policy::lifecycle::monitor::STANDSTILL;
 use crate::policy::lifecycle::overrides::{Archive, abandoned_timeline};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::rejoin::standing::Trouble;
-use crate::policy::remedy::{Comparison, Facts, Occasion};
-use crate::policy::standby_health::Stall;
+use crate::policy::standby::lag::NEGLIGIBLE;
+use crate::policy::standby::remedy::{Comparison, Facts, Occasion};
+use crate::policy::standby::standby_health::Stall;
 use crate::types::{Failure, Lsn, NodeName, Record, Timeline};
 
 /// The time for asking the server or the cluster one round of questions.

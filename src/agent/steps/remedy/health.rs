@@ -7,7 +7,7 @@ use crate::agent::fallback::Fallback;
 use crate::agent::steps::report::CALL;
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::{Following, Session};
-use crate::policy::standby_health::{Course, Facts, Health, Stall, judge};
+use crate::policy::standby::standby_health::{Course, Facts, Health, Stall, judge};
 use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 

@@ -2,7 +2,7 @@
 //!
 //! A monitor comes here when [`health`] finds replay stalled, when the stream is lost, or while the server is in
 //! recovery. So does the post-promote notification of a failover. Then [`facts`] gathers what is known, and [`decide`]
-//! picks the remedy: the table of causes is in [`crate::policy::remedy`]. [`restart`] has the conditions that every
+//! picks the remedy: the table of causes is in [`crate::policy::standby::remedy`]. [`restart`] has the conditions that every
 //! restart must meet.
 //!
 //! Elsewhere a standby is restarted only
@@ -28,8 +28,8 @@ use crate::policy::condition::Condition;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::rejoin::plan::Plan;
 use crate::policy::rejoin::shown::condition_of;
-use crate::policy::remedy::{Comparison, Remedy, decide};
-use crate::policy::standby_health::Stall;
+use crate::policy::standby::remedy::{Comparison, Remedy, decide};
+use crate::policy::standby::standby_health::Stall;
 use crate::types::{Failure, NodeName, Timeline};
 
 /// For a standby that accepts connections, and has stalled or `is_cut_off` from its primary. Like the functions below,

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Event;
-use crate::policy::standby_health::Progress;
+use crate::agent::event::Event;
+use crate::policy::standby::standby_health::Progress;
 use crate::types::Lsn;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

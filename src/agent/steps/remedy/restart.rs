@@ -16,7 +16,7 @@ use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::stop::{Budget, budget};
-use crate::policy::remedy::{Cause, Occasion};
+use crate::policy::standby::remedy::{Cause, Occasion};
 use crate::types::{Failure, Record, Role, Timeline};
 
 /// The time for a stop that commits wait for, and the least time that a restart is begun with.

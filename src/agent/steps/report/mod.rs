@@ -20,7 +20,9 @@ use std::time::Duration;
 
 use super::election::candidacy;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Notes, Timer};
+use crate::agent::event::Event;
+use crate::agent::notes::Notes;
+use crate::agent::timer::Timer;
 use crate::cluster::{heartbeats, reports, state};
 use crate::instance::rejoin::inventory;
 use crate::policy::condition::{Condition, DegradedMemory, DegradedStep, Showing, degraded_step, showing};

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 
 /// What Pacemaker was told about this instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! A server that runs and looks healthy, but does no work or would not survive a restart.
 
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::instance::process::progress;
 use crate::instance::server::login;
 use crate::policy::lifecycle::monitor::{Answer, suspension, without_fork};

@@ -7,7 +7,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 use crate::ocf::Operation;
 use crate::policy::lifecycle::deferred_start::Departure;
 

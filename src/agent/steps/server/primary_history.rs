@@ -3,7 +3,7 @@
 use crate::agent::context::Context;
 use crate::cluster::members;
 use crate::instance::peer::{Answer, PHYSICAL, Route};
-use crate::policy::follow::address;
+use crate::policy::standby::follow::address;
 use crate::sys::Deadline;
 use crate::types::{Failure, History, NodeName, Record, SystemId, Timeline};
 

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::notes::RecoveryNote;
 use crate::agent::context::Context;
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
+use crate::agent::timer::Timer;
 use crate::instance::process::progress;
 use crate::instance::server::replay;
 use crate::instance::{Session, Watch};

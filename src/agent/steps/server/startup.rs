@@ -8,7 +8,7 @@ use super::relaunch::{self, Launching};
 use super::takeover::{self, Check};
 use super::{overrides, recovery, stopping, unlogged};
 use crate::agent::context::{Context, out_of_time};
-use crate::agent::notes::Event;
+use crate::agent::event::Event;
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::rejoin::entry::Preparation;
 use crate::agent::steps::{archive, checks, rejoin, restored, sync};

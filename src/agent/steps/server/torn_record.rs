@@ -7,7 +7,7 @@ use super::primary_history;
 use crate::agent::context::Context;
 use crate::instance::files::control;
 use crate::instance::wal::{timelines, torn_record};
-use crate::policy::standby_health::timeline_after;
+use crate::policy::standby::standby_health::timeline_after;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Position, Timeline};
 

@@ -3,7 +3,7 @@
 
 use super::notes::DeferredStart;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::{record, scores};
 use crate::instance::ControlData;
 use crate::instance::files::unlogged;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 
 /// The last answers of the other site.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

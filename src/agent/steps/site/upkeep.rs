@@ -14,7 +14,7 @@ use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::site::adoption::Known;
 use crate::policy::site::facts::{Heard, StandbySite, is_near};
 use crate::policy::site::standby::{Part, is_unfit, score};
-use crate::policy::stream;
+use crate::policy::standby::stream;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::now;
 use crate::types::{Failure, NodeName, Position, Role, Score};

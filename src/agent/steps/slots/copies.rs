@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::keeper::{Keeper, QUESTION, failed_lately, note_failure};
 use super::notes::SlotNotes;
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::scores;
 use crate::instance::SqlError;
 use crate::instance::server::failover_slots;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::notes::SlotNotes;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::{Cluster, ClusterError, members, safety_records, scores, wal_retention};
 use crate::instance::files::volume;
 use crate::instance::server::standbys;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::keeper::{self, Connection, Keeper, QUESTION, note_failure};
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::wal_retention;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};

@@ -7,7 +7,7 @@ use super::keeper::{self, Connection, Keeper, Surroundings, note_failure};
 use super::notes::SlotNotes;
 use super::{copies, failover, orders, senders};
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::wal_retention;
 use crate::instance::server::{failover_slots, slots};
 use crate::instance::{Session, SqlError};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::instance::Session;
 use crate::instance::server::subscriptions;
 use crate::policy::subscriptions::Verdict;

@@ -7,8 +7,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::notes::{Event, Timer};
+use crate::agent::event::Event;
 use crate::agent::steps::server::notes::Postmaster;
+use crate::agent::timer::Timer;
 use crate::ocf::Operation;
 use crate::policy::election::durable::Durable;
 use crate::policy::sync::memory::Memory;

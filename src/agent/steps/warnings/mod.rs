@@ -5,7 +5,7 @@ pub mod notes;
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::Timer;
+use crate::agent::timer::Timer;
 use crate::cluster::reports::warnings;
 use crate::instance::Session;
 use crate::policy::warnings::{Report, judge, with_other_collations};

@@ -5,17 +5,17 @@
 
 use std::cmp::Reverse;
 
-use super::facts::{Overview, Published};
-use super::forecast::{Election, promotes};
-use super::outlook;
-use super::pacemaker::{Member, Presence};
 use crate::policy::election::ballots::{final_positions, vote_of};
 use crate::policy::election::candidacy::Objection;
 use crate::policy::election::final_position::{end_after, last_before};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::words::verdict_text;
+use crate::policy::failover::forecast::{Election, promotes};
+use crate::policy::failover::outlook;
 use crate::policy::instance_state::Activity;
+use crate::policy::overview::facts::{Overview, Published};
+use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::reachability::Reachability;
 use crate::types::{Ballot, Claim, Lsn, NodeName, Position, Recorded, Score, Stored, Vote, listed};
 

@@ -19,7 +19,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::parameters::Endpoint;
-use crate::policy::address::Part;
+use crate::policy::clients::address::Part;
 use crate::types::{excerpt, joined, span};
 
 /// How long transactions get to end. The other clients are waiting meanwhile.

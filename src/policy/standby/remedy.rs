@@ -20,9 +20,9 @@
 
 use std::time::Duration;
 
-use super::lifecycle::monitor::STANDSTILL;
-use super::lifecycle::overrides::Override;
 use super::standby_health::Stall;
+use crate::policy::lifecycle::monitor::STANDSTILL;
+use crate::policy::lifecycle::overrides::Override;
 use crate::types::{Timeline, start_option};
 
 /// How many monitors in a row must find a standby not streaming before it is restarted. A primary that recovers in

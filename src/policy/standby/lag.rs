@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::election::scores::Connected;
-use super::lifecycle::progress::LONG_REPLAY;
+use crate::policy::election::scores::Connected;
+use crate::policy::lifecycle::progress::LONG_REPLAY;
 use crate::types::{Lsn, NodeName};
 
 /// The lowest bound: one WAL segment of the usual size.

@@ -1,11 +1,11 @@
 //! What a forecast means for quorum, commits and clients, and how far it can be trusted.
 
-use super::commits::{self, Commits, Wait};
-use super::facts::Overview;
 use super::forecast::{Election, Forecast};
-use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
 use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::overview::commits::{self, Commits, Wait};
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::policy::reachability::Reachability;
 use crate::policy::silence::Silence;
 use crate::types::{NodeName, Score, Vote, size};

@@ -12,14 +12,14 @@
 //!
 //! Other issues forbid nothing. A reboot cures some, and others last until all nodes are updated.
 
-use super::election::rules::REPLAY_TOLERANCE;
-use super::findings::facts::Facts;
-use super::findings::gate::{self, Forbidden, Operation};
-use super::findings::views::Findings;
-use super::instance_state::Activity;
-use super::overview::commits::{self, Commits, Wait};
-use super::overview::pacemaker::{Member, Presence};
-use super::overview::switchover::{self, choose_target, movable_primary};
+use super::switchover::{self, choose_target, movable_primary};
+use crate::policy::election::rules::REPLAY_TOLERANCE;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::gate::{self, Forbidden, Operation};
+use crate::policy::findings::views::Findings;
+use crate::policy::instance_state::Activity;
+use crate::policy::overview::commits::{self, Commits, Wait};
+use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::types::{NodeName, Score, size};
 
 /// What happens if the node is a resource's primary.

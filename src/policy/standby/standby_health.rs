@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::progress::STALLED;
 use crate::types::{History, Lsn, Position, Timeline};
 
 /// How the timeline that a standby receives relates to the primary's.

@@ -14,14 +14,14 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use super::facts::{Overview, Published};
-use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::ballots::{Ballots, vote_of};
 use crate::policy::election::candidacy::{OnRecord, may_fetch, objection};
 use crate::policy::election::count::{Questions, Round, verdict};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::{Scores, are_corrected, correct, pacemaker_insists};
+use crate::policy::overview::facts::{Overview, Published};
+use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::policy::reachability::Reachability;
 use crate::types::{Ballot, NodeName, Reach, Role, Score, SystemId, Timeline, Vote};
 

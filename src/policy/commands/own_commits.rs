@@ -7,9 +7,9 @@
 //! | cannot be cloned | as its node reports |
 //! | any other | not known |
 
-use super::facts::Overview;
-use super::pacemaker::Member;
 use crate::policy::instance_state::Activity;
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::Member;
 use crate::policy::rejoin::reported_wal::ReportedWal;
 use crate::types::{Lsn, NodeName};
 

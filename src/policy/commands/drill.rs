@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::change::comeback::is_due_on_record;
-use super::instance_state::Activity;
-use super::overview::definition::DRILLED;
-use super::overview::facts::Overview;
-use super::overview::pacemaker::{Member, Presence};
+use crate::policy::change::comeback::is_due_on_record;
+use crate::policy::instance_state::Activity;
 use crate::policy::overview::commits;
+use crate::policy::overview::definition::DRILLED;
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::types::{NodeName, Score, SyncMode};
 
 /// How long after its fencing a node may still answer. By then Corosync has also missed any node that was hit instead.

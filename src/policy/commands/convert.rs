@@ -14,8 +14,8 @@
 //! | the agent could not manage the setting | `off`, with a warning |
 //! | otherwise | `on`, which is also what `rep_mode=sync` does |
 
-use super::overview::commits::OwnSetting;
-use super::overview::definition::Pairs;
+use crate::policy::overview::commits::OwnSetting;
+use crate::policy::overview::definition::Pairs;
 use crate::types::SyncMode;
 
 /// An agent that pgbaton can take over from.

@@ -4,13 +4,13 @@
 
 use std::cmp::Reverse;
 
-use super::commits::is_meant_to_confirm;
-use super::facts::{Overview, Published, Server};
-use super::forecast::{Election, promotes};
-use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::scores::TOLERANCE;
+use crate::policy::failover::forecast::{Election, promotes};
 use crate::policy::findings::gate::{Forbidden, Operation, permit};
 use crate::policy::findings::views::Findings;
+use crate::policy::overview::commits::is_meant_to_confirm;
+use crate::policy::overview::facts::{Overview, Published, Server};
+use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::types::{NodeName, Role, Score};
 
 /// Why a switchover is not begun.

@@ -4,11 +4,11 @@
 //! cluster shows. A standby that streams is worth something, so it is not given up while another is being rebuilt, or
 //! while commits need it.
 
-use super::commits::{self, Commits, Wait};
-use super::facts::Overview;
-use super::pacemaker::Member;
 use crate::policy::findings::gate::{self, Forbidden, Operation};
 use crate::policy::findings::views::Findings;
+use crate::policy::overview::commits::{self, Commits, Wait};
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::Member;
 use crate::policy::rejoin::discard::Disposal;
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, Role};
@@ -106,9 +106,9 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
 
 #[cfg(test)]
 mod tests {
-    use super::super::pacemaker::Presence;
-    use super::super::sample::{Change, changed, node, server, stop};
     use super::*;
+    use crate::policy::overview::pacemaker::Presence;
+    use crate::policy::overview::sample::{Change, changed, node, server, stop};
     use crate::policy::silence::Silence;
     use crate::types::{Claim, Recorded, SystemId};
 

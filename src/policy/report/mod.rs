@@ -1,0 +1,4 @@
+//! What `pgbaton report` may take from a log.
+
+pub mod log_time;
+pub mod secrets;
