@@ -12,8 +12,8 @@ pub mod cluster {
 }
 pub mod instance {
     pub use crate::instance::Instance;
-    pub mod portrait {
-        pub use crate::instance::portrait::statements;
+    pub mod server_status {
+        pub use crate::instance::server_status::statements;
     }
     pub mod rejoin {
         pub mod inventory {
@@ -53,25 +53,25 @@ pub mod policy {
         pub mod disqualification {
             pub use crate::policy::election::disqualification::{Plan, View, plan};
         }
-        pub mod durable {
-            pub use crate::policy::election::durable::Durable;
+        pub mod records {
+            pub use crate::policy::election::records::Records;
         }
         pub mod final_position {
             pub use crate::policy::election::final_position::{
-                Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
+                FinalPosition, StopFacts, final_position, is_overtaken, is_permanent, last_before,
             };
         }
         pub mod origin {
             pub use crate::policy::election::origin::next_timeline;
         }
-        pub mod patience {
-            pub use crate::policy::election::patience::times_picked;
+        pub mod timeout {
+            pub use crate::policy::election::timeout::times_picked;
         }
         pub mod resumption {
             pub use crate::policy::election::resumption::{Obstacle, is_last_primary, obstacle, score};
         }
         pub mod round {
-            pub use crate::policy::election::round::{Decision, Facts, Notification, Pick, Step, Tally, next};
+            pub use crate::policy::election::round::{Decision, Notification, Pick, RoundFacts, Step, Tally, next};
         }
         pub mod rules {
             pub use crate::policy::election::rules::{Grounds, Poll, Verdict, electorate, judge};
@@ -90,7 +90,7 @@ pub mod policy {
     }
     pub mod site {
         pub mod activation {
-            pub use crate::policy::site::activation::{Facts, Plan, Refusal, Token, plan};
+            pub use crate::policy::site::activation::{ActivationFacts, Plan, Refusal, Token, plan};
         }
         pub mod adoption {
             pub use crate::policy::site::adoption::{
@@ -103,7 +103,7 @@ pub mod policy {
             pub use crate::policy::sync::guards::{Membership, follows, may_record, may_set, obstacle};
         }
         pub mod next {
-            pub use crate::policy::sync::next::{Facts, Step, next};
+            pub use crate::policy::sync::next::{Step, StepFacts, next};
         }
         pub mod rollback {
             pub use crate::policy::sync::rollback::Found;
@@ -121,7 +121,8 @@ pub mod sys {
 }
 pub mod types {
     pub use crate::types::{
-        About, Ballot, Claim, History, Lsn, NodeName, Nodes, Pending, Position, Priorities, Rank, Reach, Record,
-        Recorded, Rejoin, Reply, Role, Score, SenderState, StandbyNames, Stretch, SyncMethod, SystemId, Timeline, Vote,
+        About, Ballot, History, Lsn, NodeName, Nodes, Pending, Position, Priorities, Rank, Reach, Record, Recorded,
+        Rejoin, Reply, Role, Score, SenderState, StandbyNames, Stretch, SyncMethod, SyncRecord, SystemId, Timeline,
+        Vote,
     };
 }

@@ -105,7 +105,7 @@ impl<'a> Worker<'a> {
 
 fn ocf(word: &str) -> i32 {
     let environment = Environment::of_this_process();
-    let answered = sys::apart(agent::patience(&environment), || act(word, &environment));
+    let answered = sys::apart(agent::time_limit(&environment), || act(word, &environment));
     answered.unwrap_or_else(|why| {
         let failure = Failure::generic(why);
         report(&failure);

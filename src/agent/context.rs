@@ -16,7 +16,7 @@ use crate::survey::node::Node;
 use crate::survey::peers::Peers;
 use crate::survey::position::Positions;
 use crate::survey::primary::Primaries;
-use crate::survey::records::Records;
+use crate::survey::records::RecordReader;
 use crate::survey::rejoin::Comparison;
 use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, for_terminal};
@@ -138,8 +138,8 @@ impl Context {
         Primaries::new(&self.node).at(self.standby_site())
     }
 
-    pub fn records(&self) -> Records<'_> {
-        Records::new(&self.node)
+    pub fn record_reader(&self) -> RecordReader<'_> {
+        RecordReader::new(&self.node)
     }
 
     pub fn timelines(&self) -> Timelines<'_> {

@@ -77,7 +77,7 @@ fn act(cx: &mut Context, action: Action) -> Outcome {
 }
 
 /// How long to wait for an action. It returns before that unless it hangs.
-pub fn patience(environment: &Environment) -> Duration {
+pub fn time_limit(environment: &Environment) -> Duration {
     let timeout = Meta::read(environment).timeout;
     timeout.saturating_sub(reserve(timeout) / 4).max(Duration::from_secs(1))
 }

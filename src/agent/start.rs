@@ -31,22 +31,22 @@ pub fn run(cx: &Context) -> Outcome {
         if stands {
             await_launch(cx);
         }
-        let durable = cx.records().durable().known();
-        candidacy::stand_if_nobody_is_promoted(cx, stands, durable.as_ref());
-        durable
+        let records = cx.record_reader().records().known();
+        candidacy::stand_if_nobody_is_promoted(cx, stands, records.as_ref());
+        records
     };
     let launch = || {
         let mut launching = relaunch::as_noted(cx);
         launching.may_await_election = true;
         startup::launch_standby(cx, Check::Configuration, launching)
     };
-    let (durable, started) = concurrently(stand, launch);
+    let (records, started) = concurrently(stand, launch);
     started?;
     if unlogged::is_waiting(cx) {
         unlogged::ask_to_be_picked(cx);
         return Ok(ExitCode::Success);
     }
-    let last_primary = durable.as_ref().and_then(|durable| durable.record.as_ref());
+    let last_primary = records.as_ref().and_then(|records| records.record.as_ref());
     checks::stop_for(cx, last_primary.and_then(|last| cx.comparison().foreign_system_error(last)).as_slice())?;
     follow::after_start(cx);
     Ok(ExitCode::Success)

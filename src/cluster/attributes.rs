@@ -57,7 +57,7 @@ pub(super) fn begin_setting<T: Codec>(
     begin_setting_text(cluster, attribute, text.as_deref(), node)
 }
 
-/// The same, for a value that is encoded already.
+/// Like `begin_setting`, for a value that is encoded already.
 pub(super) fn begin_setting_text(
     cluster: &Cluster,
     row: &Row,

@@ -8,7 +8,7 @@ pub(super) use index::role;
 
 use super::table::{PAUSED_BY, Place};
 use super::{Cluster, ClusterError, bounded, safety_records};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::overview::definition::{Definition, Move, Pairs, Pause};
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError};
 use crate::types::Element;
@@ -93,12 +93,12 @@ impl Cib {
     }
 
     /// What is on record about a resource. Damaged entries end up in the cluster's remarks.
-    pub fn durable(&self, cluster: &Cluster) -> Result<Durable, ClusterError> {
+    pub fn records(&self, cluster: &Cluster) -> Result<Records, ClusterError> {
         let parts =
             ["configuration/crm_config", "configuration/nodes", "status/pgbaton"].map(|path| self.root.at(path));
         let all = parts.into_iter().flatten().cloned().fold(Element::new("parts", &[]), Element::with);
         let admin_epoch = || Ok(self.root.get("admin_epoch").parse().unwrap_or(0));
-        safety_records::read_durable(cluster, &all.to_string(), admin_epoch).map(|(durable, _)| durable)
+        safety_records::read_records(cluster, &all.to_string(), admin_epoch).map(|(records, _)| records)
     }
 
     /// The definition of the primitive with this id, of whichever agent.

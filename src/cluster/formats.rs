@@ -30,7 +30,7 @@ pub(super) fn decode<T: Codec>(
     decode_with(cluster, attribute, node, text, T::parse)
 }
 
-/// The same for a text whose module takes it apart itself.
+/// Like `decode`, for a text whose module takes it apart itself.
 pub(super) fn decode_with<T>(
     cluster: &Cluster,
     row: &Row,

@@ -8,10 +8,10 @@ use super::cib::{Cib, delete, merge_privately};
 use super::record::{announced_name, configuration_xml, property_xml, record_name};
 use super::safety_records::{lacks_name, left_name};
 use super::table::Row;
-use super::{Cluster, ClusterError, bounded, claim};
+use super::{Cluster, ClusterError, bounded, sync_record};
 use crate::sys::{Deadline, Pace, Program, read_text};
 use crate::types::Element;
-use crate::types::{Claim, Record};
+use crate::types::{Record, SyncRecord};
 
 /// How long Pacemaker may take to write the CIB to disk.
 const SAVING: Duration = Duration::from_secs(30);
@@ -84,9 +84,10 @@ pub(super) fn replace_records(
     property: Option<(String, String)>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let (epoch, void) = (claim::admin_epoch(deadline)?.saturating_add(1), void_names(cluster));
-    let claim = Claim { copies: 1, nodes: [record.primary.clone()].into() };
-    let (pairs, status) = is_synchronous.then(|| claim::as_xml(cluster, epoch, record.system, &claim)).unzip();
+    let (epoch, void) = (sync_record::admin_epoch(deadline)?.saturating_add(1), void_names(cluster));
+    let sync_record = SyncRecord { copies: 1, nodes: [record.primary.clone()].into() };
+    let (pairs, status) =
+        is_synchronous.then(|| sync_record::as_xml(cluster, epoch, record.system, &sync_record)).unzip();
     let mut pairs = pairs.unwrap_or_default();
     let present = cib.root.at("configuration/crm_config/cluster_property_set/nvpair");
     let mut records = vec![(record_name(cluster), record.to_string())];

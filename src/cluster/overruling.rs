@@ -6,7 +6,7 @@ use super::cib::{delete, rule_until};
 use super::record::{announced_name, property_tool, record_name};
 use super::safety_records::{given_up_text, lacks_name, left_name, write_permanent};
 use super::table::BALLOT;
-use super::{Cluster, ClusterError, attributes, bounded, claim, complete};
+use super::{Cluster, ClusterError, attributes, bounded, complete, sync_record};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::overview::definition::Definition;
 use crate::sys::{Deadline, Program, now};
@@ -30,7 +30,7 @@ pub fn apply(cluster: &Cluster, clone: &str, change: &Overruling, deadline: Dead
         Overruling::Reinstate(node) => complete(write_permanent(&lacks_name(cluster), node, None), deadline),
         Overruling::Remove(Stored::Record) => remove_property(record_name(cluster)),
         Overruling::Remove(Stored::Announced) => remove_property(announced_name(cluster)),
-        Overruling::Remove(Stored::Claim) => claim::remove(cluster, deadline),
+        Overruling::Remove(Stored::SyncRecord) => sync_record::remove(cluster, deadline),
         Overruling::Remove(Stored::FinalPosition(node)) => {
             complete(write_permanent(&left_name(cluster), node, None), deadline)
         }

@@ -4,7 +4,7 @@ use super::cib::Cib;
 use super::held::{Hold, replace_records, void_names};
 use super::record::record_name;
 use super::table::{Place, RESTORE_ACCEPTED_ON, RESTORE_ON, RESTORE_TARGET_ROLE};
-use super::{Cluster, ClusterError, claim};
+use super::{Cluster, ClusterError, sync_record};
 use crate::sys::Deadline;
 use crate::types::{NodeName, Record};
 
@@ -39,7 +39,7 @@ pub fn as_commands(cluster: &Cluster, node: &NodeName, is_synchronous: bool) -> 
     let update =
         |name: &str, value| format!("{} --update '{value}'", super::record::property_words(cluster, name).join(" "));
     let mut commands = vec![update(&record_name(cluster), format!("SYSTEM {node} HISTORY"))];
-    commands.extend(is_synchronous.then(|| update(&claim::name(cluster), format!("SYSTEM 1 {node}"))));
+    commands.extend(is_synchronous.then(|| update(&sync_record::name(cluster), format!("SYSTEM 1 {node}"))));
     commands.extend(
         void_names(cluster).map(|it| format!("cibadmin --delete-all --force --xpath \"//nvpair[@name='{it}']\"")),
     );

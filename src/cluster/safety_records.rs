@@ -7,7 +7,7 @@
 //! | the same | `2 <timeline> <lsn> <time> <system identifier> <lsn>` | the same of a primary, whose synchronous standbys had confirmed its WAL up to the second LSN |
 //! | the same | `3`, the same, and `<timeline>` | with the timeline of that LSN; without it, a reader demands no less WAL of a candidate |
 //! | the same | `1 <timeline> <lsn> given-up` | an administrator has given up the node's WAL up to there |
-//! | `pgbaton-<resource>-lacks` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
+//! | `pgbaton-<resource>-disqualification` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
 //!
 //! The record's property set may also hold `pgbaton-<resource>-announced`, as `1 <timeline>`. A promotion writes it when neither
 //! its own file nor another node could store the number of the timeline that it was about to create. A primary removes it once
@@ -21,9 +21,9 @@
 //! the command that it names, which removes the attribute, still works for it.
 
 use super::table::{ANNOUNCED, Announced, Codec, DISQUALIFICATION, FINAL_POSITION, RANK, RECORD, Row};
-use super::{Cluster, ClusterError, ballots, claim, formats, record};
+use super::{Cluster, ClusterError, ballots, formats, record, sync_record};
 use crate::policy::election::candidacy::Disqualification;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::words::Commands;
 use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Program, Running, now};
@@ -37,92 +37,92 @@ const GIVEN_UP: &str = "given-up";
 const REMOTE: &str = "/cib/configuration/resources//*[@provider='pacemaker' and @type='remote' or @name='remote-node']";
 
 /// Reads the record and the permanent attributes. It is no error if there are none.
-pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterError> {
-    read_with_copy(cluster, deadline).map(|(durable, _)| durable)
+pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Records, ClusterError> {
+    read_with_copy(cluster, deadline).map(|(records, _)| records)
 }
 
-/// The same, with what was found of the record of synchronous commits.
-pub fn read_with_copy(cluster: &Cluster, deadline: Deadline) -> Result<(Durable, Found), ClusterError> {
+/// Like `read`, with what was found of the record of synchronous commits.
+pub fn read_with_copy(cluster: &Cluster, deadline: Deadline) -> Result<(Records, Found), ClusterError> {
     let (record, announced) = (record::record_name(cluster), record::announced_name(cluster));
-    let names = format!("@name='{record}' or @name='{announced}' or @name='{}'", claim::name(cluster));
+    let names = format!("@name='{record}' or @name='{announced}' or @name='{}'", sync_record::name(cluster));
     let path = format!(
         "/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[{names}]|{REMOTE}|{}",
-        claim::EPOCHS_AND_COPIES
+        sync_record::EPOCHS_AND_COPIES
     );
     let text = super::query_cib(&path, deadline)?;
-    read_durable(cluster, &text, || claim::admin_epoch(deadline))
+    read_records(cluster, &text, || sync_record::admin_epoch(deadline))
 }
 
 /// What is on record, with the record of synchronous commits that binds an election.
-pub(super) fn read_durable(
+pub(super) fn read_records(
     cluster: &Cluster,
     xml: &str,
     admin_epoch: impl FnOnce() -> Result<u32, ClusterError>,
-) -> Result<(Durable, Found), ClusterError> {
+) -> Result<(Records, Found), ClusterError> {
     let mut found = Found::default();
-    let mut durable = parse(cluster, xml, &mut found)?;
-    found.recorded = durable.claim.clone();
-    found.nodes = durable.nodes.iter().chain(&durable.remote).cloned().collect();
-    if !found.is_intact() {
-        if let Some((system, claim)) = found.replacement(admin_epoch()?) {
-            durable.claim = Recorded::Claim(system, claim);
-        }
+    let mut records = parse(cluster, xml, &mut found)?;
+    found.recorded = records.sync_record.clone();
+    found.nodes = records.nodes.iter().chain(&records.remote).cloned().collect();
+    if !found.is_intact()
+        && let Some((system, sync_record)) = found.replacement(admin_epoch()?)
+    {
+        records.sync_record = Recorded::Present(system, sync_record);
     }
-    Ok((durable, found))
+    Ok((records, found))
 }
 
-fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Durable, ClusterError> {
+fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Records, ClusterError> {
     let document = xml_document(xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
-    let mut durable = Durable::default();
+    let mut records = Records::default();
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
         let (name, value) = (pair.attribute("name").unwrap_or_default(), pair.attribute("value").unwrap_or_default());
         if name == record::record_name(cluster) {
-            durable.record = read_entry(cluster, &mut durable, Stored::Record, (&RECORD, None), value, Codec::parse);
+            records.record = read_entry(cluster, &mut records, Stored::Record, (&RECORD, None), value, Codec::parse);
         } else if name == record::announced_name(cluster) {
             let announced =
-                read_entry(cluster, &mut durable, Stored::Announced, (&ANNOUNCED, None), value, Codec::parse);
-            durable.announced = announced.map(|Announced(timeline)| timeline);
+                read_entry(cluster, &mut records, Stored::Announced, (&ANNOUNCED, None), value, Codec::parse);
+            records.announced = announced.map(|Announced(timeline)| timeline);
         }
-        claim::enter_epoch_or_copy(cluster, name, value, found);
+        sync_record::enter_epoch_or_copy(cluster, name, value, found);
         let holder = pair.ancestors().find(|element| element.has_tag_name("node"));
-        if holder.is_none() && name == claim::name(cluster) {
-            durable.claim = claim::parse(value);
+        if holder.is_none() && name == sync_record::name(cluster) {
+            records.sync_record = sync_record::parse(value);
         }
         let Some(node) = holder.and_then(|node| node.attribute("uname")?.parse::<NodeName>().ok()) else { continue };
         if name == left_name(cluster) {
             match read_entry(
                 cluster,
-                &mut durable,
+                &mut records,
                 Stored::FinalPosition(node.clone()),
                 (&FINAL_POSITION, Some(&node)),
                 value,
                 position,
             ) {
                 Some(at) if value.split_whitespace().nth(3) == Some(GIVEN_UP) => {
-                    durable.given_up.insert(node, at);
+                    records.given_up.insert(node, at);
                 }
                 Some(at) => {
                     let system = value.split_whitespace().nth(4).and_then(|word| word.parse().ok());
-                    durable.confirmed.extend(confirmed(value, at).map(|confirmed| (node.clone(), confirmed)));
-                    durable.final_positions.push((node, at, system));
+                    records.confirmed.extend(confirmed(value, at).map(|confirmed| (node.clone(), confirmed)));
+                    records.final_positions.push((node, at, system));
                 }
                 None => {}
             }
         } else if name == lacks_name(cluster) && !value.trim().is_empty() {
-            durable.lacks.insert(node, lacks(value));
+            records.disqualifications.insert(node, disqualification(value));
         } else if name == RANK.name(&cluster.resource) {
-            let rank = formats::decode_with(cluster, &RANK, Some(&node), value.trim(), claim::parse_rank);
-            durable.ranks.extend(rank.and_then(Result::ok).map(|rank| (node, rank)));
+            let rank = formats::decode_with(cluster, &RANK, Some(&node), value.trim(), sync_record::parse_rank);
+            records.ranks.extend(rank.and_then(Result::ok).map(|rank| (node, rank)));
         } else if name == "maintenance" && is_true(value) {
-            durable.in_maintenance.push(node);
+            records.in_maintenance.push(node);
         }
     }
     // Remote and guest nodes do not count for quorum; they have a type of their own.
     let members = document.descendants().filter(|element| element.has_tag_name("node"));
     let members = members.filter(|node| node.attribute("type").is_none_or(|kind| kind == "member" || kind == "normal"));
-    durable.nodes = members.filter_map(|node| node.attribute("uname")?.parse().ok()).collect();
-    durable.remote = document.descendants().filter_map(|element| remote_node(element)?.parse().ok()).collect();
-    Ok(durable)
+    records.nodes = members.filter_map(|node| node.attribute("uname")?.parse().ok()).collect();
+    records.remote = document.descendants().filter_map(|element| remote_node(element)?.parse().ok()).collect();
+    Ok(records)
 }
 
 fn remote_node<'a>(element: roxmltree::Node<'a, '_>) -> Option<&'a str> {
@@ -177,9 +177,9 @@ pub(super) fn given_up_text(Position { timeline, end }: Position) -> String {
 pub fn begin_writing_disqualification(
     cluster: &Cluster,
     node: &NodeName,
-    lacks: Option<&Disqualification>,
+    disqualification: Option<&Disqualification>,
 ) -> Result<Running, ClusterError> {
-    let value = lacks.map(|Disqualification { from, since, why }| match from {
+    let value = disqualification.map(|Disqualification { from, since, why }| match from {
         Some(at) => format!("1 {} {} {since} {why}", at.timeline, at.end),
         None => format!("1 - - {since} {why}"),
     });
@@ -196,7 +196,7 @@ pub fn remove_command(cluster: &Cluster, entry: &Stored) -> String {
     match entry {
         Stored::Record => record::remove_command(cluster),
         Stored::Announced => record::remove_announced_command(cluster),
-        Stored::Claim => claim::remove_command(cluster),
+        Stored::SyncRecord => sync_record::remove_command(cluster),
         Stored::FinalPosition(node) => removal(&left_name(cluster), node),
         Stored::Ballot(node) => formats::remove_command(&ballots::name(cluster), node),
     }
@@ -223,17 +223,17 @@ pub(super) fn left_name(cluster: &Cluster) -> String {
     FINAL_POSITION.name(&cluster.resource)
 }
 
-/// A newer value is entered in `durable`.
+/// A newer value is entered in `records`.
 fn read_entry<T>(
     cluster: &Cluster,
-    durable: &mut Durable,
+    records: &mut Records,
     entry: Stored,
     (row, node): (&Row, Option<&NodeName>),
     value: &str,
     parse: fn(&str) -> Option<T>,
 ) -> Option<T> {
     formats::decode_with(cluster, row, node, value.trim(), parse)?
-        .map_err(|why| durable.unreadable.push((entry, why)))
+        .map_err(|why| records.unreadable.push((entry, why)))
         .ok()
 }
 
@@ -245,7 +245,7 @@ pub(super) fn position(text: &str) -> Option<Position> {
 }
 
 /// `<revision> <timeline> <lsn> <time> <why>`. Any other text disqualifies, too, and is quoted as the reason.
-fn lacks(text: &str) -> Disqualification {
+fn disqualification(text: &str) -> Disqualification {
     let words: Vec<_> = text.trim().splitn(5, ' ').collect();
     let word = |number: usize| words.get(number).copied().filter(|word| !word.is_empty());
     Disqualification {
@@ -295,8 +295,8 @@ mod tests {
   <nvpair id="vm-remote-node" name="remote-node" value="guest1"/>
 </xpath-query>"#;
 
-    fn durable(xml: &str) -> Result<Durable, ClusterError> {
-        read_durable(&Cluster::new("pgsql"), xml, || Ok(9)).map(|(durable, _)| durable)
+    fn records(xml: &str) -> Result<Records, ClusterError> {
+        read_records(&Cluster::new("pgsql"), xml, || Ok(9)).map(|(records, _)| records)
     }
 
     #[test]
@@ -314,21 +314,21 @@ mod tests {
             let pairs = others.split_terminator(';').chain(["pgsql-sync=741 2 a,b"]);
             let pairs = pairs.map(|pair| format!("<nvpair name='pgbaton-{}'/>", pair.replace('=', "' value='")));
             let xml = format!("<all><node uname='b'/><node uname='c'/>{}</all>", pairs.collect::<Vec<_>>().concat());
-            assert_eq!(durable(&xml).unwrap().claim.claim().unwrap().to_string(), binding, "{others}");
+            assert_eq!(records(&xml).unwrap().sync_record.sync_record().unwrap().to_string(), binding, "{others}");
         }
     }
 
     #[test]
     fn what_version_2_1_answers() {
-        let durable = durable(ANSWER).unwrap();
-        assert_eq!(durable.record.unwrap().to_string(), "741 srv1 1@0/0");
+        let records = records(ANSWER).unwrap();
+        assert_eq!(records.record.unwrap().to_string(), "741 srv1 1@0/0");
         let at = Position { timeline: Timeline(3), end: Lsn(0x500_0000) };
-        assert_eq!(durable.final_positions, [("srv2".parse().unwrap(), at, None)]);
-        assert_eq!(durable.lacks.len(), 1);
+        assert_eq!(records.final_positions, [("srv2".parse().unwrap(), at, None)]);
+        assert_eq!(records.disqualifications.len(), 1);
         let words = "it lacks what was written after 0/4000000 on timeline 3, since 20261124T070000Z: it was away";
-        assert_eq!(durable.lacks[&"srv2".parse().unwrap()].to_string(), words);
-        assert_eq!(durable.nodes.iter().map(NodeName::as_str).collect::<Vec<_>>(), ["srv1", "srv2"]);
-        assert_eq!(durable.remote.iter().map(NodeName::as_str).collect::<Vec<_>>(), ["remote1", "guest1"]);
+        assert_eq!(records.disqualifications[&"srv2".parse().unwrap()].to_string(), words);
+        assert_eq!(records.nodes.iter().map(NodeName::as_str).collect::<Vec<_>>(), ["srv1", "srv2"]);
+        assert_eq!(records.remote.iter().map(NodeName::as_str).collect::<Vec<_>>(), ["remote1", "guest1"]);
     }
 
     #[test]
@@ -336,7 +336,7 @@ mod tests {
         let node = "srv2".parse().unwrap();
         let read = |value: &str| {
             let pair = format!("<nvpair name='pgbaton-pgsql-left' value='{value}'/>");
-            durable(&format!("<nodes><node uname='srv2'>{pair}</node></nodes>")).unwrap()
+            records(&format!("<nodes><node uname='srv2'>{pair}</node></nodes>")).unwrap()
         };
         let at = Position { timeline: Timeline(3), end: Lsn(0x500_0000) };
         let command = give_up_command(&Cluster::new("pgsql"), &node, at);
@@ -365,7 +365,7 @@ mod tests {
         {
             let value = final_position_text(on(3, 9), system, Some(confirmed));
             let pair = format!("<nvpair name='pgbaton-pgsql-left' value='{value}'/>");
-            let read = durable(&format!("<nodes><node uname='srv2'>{pair}</node></nodes>")).unwrap();
+            let read = records(&format!("<nodes><node uname='srv2'>{pair}</node></nodes>")).unwrap();
             assert_eq!(read.final_positions, [("srv2".parse().unwrap(), on(3, 9), system)]);
             assert_eq!(read.confirmed.values().next(), is_kept.then_some(&confirmed), "{value}");
         }
@@ -383,9 +383,9 @@ mod tests {
         ] {
             let record = format!("<nvpair name='pgbaton-pgsql-record' value='{record}'/>");
             let left = format!("<node uname='srv2'><nvpair name='pgbaton-pgsql-left' value='{text}'/></node>");
-            let durable = durable(&format!("<xpath-query>{record}<nodes>{left}</nodes></xpath-query>")).unwrap();
+            let records = records(&format!("<xpath-query>{record}<nodes>{left}</nodes></xpath-query>")).unwrap();
             assert_eq!(
-                durable.is_of_this(durable.final_positions[0].2, own.map(SystemId)),
+                records.is_of_this(records.final_positions[0].2, own.map(SystemId)),
                 binds,
                 "{text} {record} {own:?}"
             );
@@ -396,7 +396,7 @@ mod tests {
     fn what_was_announced_is_beside_the_record() {
         let announced = |text: &str| {
             let name = "pgbaton-pgsql-announced";
-            durable(&format!("<xpath-query><nvpair name='{name}' value='{text}'/></xpath-query>")).unwrap().announced
+            records(&format!("<xpath-query><nvpair name='{name}' value='{text}'/></xpath-query>")).unwrap().announced
         };
         assert_eq!(
             (announced("1 4"), announced("2 5 more"), announced("4")),
@@ -415,8 +415,8 @@ mod tests {
             (None, None, false),
         ] {
             let record = record.map(|text| text.parse().unwrap());
-            let durable = Durable { record, announced: announced.map(Timeline), ..Durable::default() };
-            assert_eq!(durable.announced_is_on_record(), expected, "{durable:?}");
+            let records = Records { record, announced: announced.map(Timeline), ..Records::default() };
+            assert_eq!(records.announced_is_on_record(), expected, "{records:?}");
         }
     }
 
@@ -426,16 +426,16 @@ mod tests {
         for (name, entry) in [("record", Stored::Record), ("announced", Stored::Announced), ("left", final_position)] {
             for (value, why) in [("v3 1 3 0/5", Some(Newer(3))), ("x", None), (" ", None)] {
                 let pair = format!("<nvpair name='pgbaton-pgsql-{name}' value='{value}'/>");
-                let durable = durable(&format!("<node uname='srv2'>{pair}</node>")).unwrap();
-                assert_eq!(durable.unreadable, Vec::from_iter(why.map(|why| (entry.clone(), why))), "{pair}");
+                let records = records(&format!("<node uname='srv2'>{pair}</node>")).unwrap();
+                assert_eq!(records.unreadable, Vec::from_iter(why.map(|why| (entry.clone(), why))), "{pair}");
             }
         }
     }
 
     #[test]
     fn without_a_record_the_answer_is_the_nodes_alone() {
-        let durable = durable(r#"<nodes><node id="1" uname="srv1"/></nodes>"#).unwrap();
-        assert_eq!((durable.record, durable.final_positions.len(), durable.nodes.len()), (None, 0, 1));
+        let records = records(r#"<nodes><node id="1" uname="srv1"/></nodes>"#).unwrap();
+        assert_eq!((records.record, records.final_positions.len(), records.nodes.len()), (None, 0, 1));
     }
 
     #[test]
@@ -451,10 +451,10 @@ mod tests {
 
     #[test]
     fn who_lacks_something_that_cannot_be_read_lacks_something() {
-        let unknown = lacks("1 - - 20261124T070000Z it came back alone");
+        let unknown = disqualification("1 - - 20261124T070000Z it came back alone");
         assert_eq!((unknown.from, unknown.why.as_str()), (None, "it came back alone"));
         for text in ["7", "true", "v2 1 3 0/5", "1 3", "9 x y z", "1 3 0/5"] {
-            assert!(!lacks(text).to_string().is_empty(), "{text}");
+            assert!(!disqualification(text).to_string().is_empty(), "{text}");
         }
     }
 
@@ -463,7 +463,7 @@ mod tests {
 
         #[test]
         fn nonsense_never_panics(text in ".*|(<nodes>|<node uname='a'>|</node>|</nodes>|<nvpair name='pgbaton-pgsql-left' value='1 '/>)*") {
-            let _ = durable(&text);
+            let _ = records(&text);
         }
     }
 }

@@ -38,7 +38,7 @@ pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<
     read_status(&monitor(cib, deadline)?, cib, definition)
 }
 
-/// The same, but the tool asks Pacemaker itself. Its answer may be newer than this CIB.
+/// Like `status`, but the tool asks Pacemaker itself. Its answer may be newer than this CIB.
 pub fn live_status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
     let tool = Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]);
     read_status(&result("crm_mon", &tool, deadline)?, cib, definition)

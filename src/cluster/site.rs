@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use super::cib::{Cib, role};
 use super::table::{Codec, HEARD};
-use super::{Cluster, ClusterError, attributes, bounded, claim, complete, record, scores};
+use super::{Cluster, ClusterError, attributes, bounded, complete, record, scores, sync_record};
 use crate::policy::doctor::facts::Placement;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::overview::definition::Definition;
 use crate::policy::site::facts::{Heard, Site, Ticket};
 use crate::sys::{Deadline, Program};
@@ -89,11 +89,11 @@ pub fn set_ticket(name: &str, is_granted: bool, deadline: Deadline) -> Result<()
 /// Makes this the record, and removes the record of synchronous commits, which was about an earlier primary here. Its
 /// epoch and copy go with it, or the removal would pass for a rollback. If that is interrupted, the old one only adds
 /// refusals until the next call.
-pub fn adopt(cluster: &Cluster, record: &Record, before: &Durable, deadline: Deadline) -> Result<(), ClusterError> {
+pub fn adopt(cluster: &Cluster, record: &Record, before: &Records, deadline: Deadline) -> Result<(), ClusterError> {
     if before.record.as_ref() != Some(record) {
         record::write(cluster, record, deadline)?;
     }
-    if before.claim == Recorded::Absent { Ok(()) } else { claim::remove(cluster, deadline) }
+    if before.sync_record == Recorded::Absent { Ok(()) } else { sync_record::remove(cluster, deadline) }
 }
 
 /// Publishes what this node has heard. `None` withdraws it.

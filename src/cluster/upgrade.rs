@@ -8,7 +8,7 @@ use super::record::{property_tool, record_name};
 use super::reports::field::plain;
 use super::safety_records::{self, left_name, write_permanent};
 use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_TARGET_ROLE, WAY_BACK};
-use super::{Cluster, ClusterError, attributes, bounded, claim, complete};
+use super::{Cluster, ClusterError, attributes, bounded, complete, sync_record};
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::Unfinished;
 use crate::policy::upgrade::rollback::WayBack;
@@ -155,7 +155,7 @@ pub fn commit(cluster: &Cluster, cib: &Cib, commit: &Commit<'_>, deadline: Deadl
 
 /// The way back from this plan, by a CIB in which the old version has stopped. `None` without a record.
 pub fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on: Vec<String>) -> Option<WayBack> {
-    let record = cib.durable(cluster).ok()?.record?;
+    let record = cib.records(cluster).ok()?.record?;
     let of_primary = cib.node_attributes().into_iter().find(|(node, _)| *node == record.primary.as_str());
     Some(WayBack {
         plan: plan.id,
@@ -165,7 +165,7 @@ pub fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on: Vec<St
         whole_on,
         record: record.to_string(),
         final_position: of_primary.and_then(|(_, mut attributes)| attributes.remove(&left_name(cluster))),
-        claim: cib.property(&claim::name(cluster)),
+        sync_record: cib.property(&sync_record::name(cluster)),
         has_unlogged: false,
         is_rolled_back: false,
     })
@@ -190,12 +190,12 @@ pub fn restore_guard_of_commits(
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     // A node that is left empty could not tell that this record is about the new database, and would demand its votes.
-    claim::remove(cluster, deadline)?;
+    sync_record::remove(cluster, deadline)?;
     if let Some(text) = &way_back.final_position {
         return complete(write_permanent(&left_name(cluster), primary, Some(text)), deadline);
     }
-    match way_back.claim.as_deref().map(claim::parse) {
-        Some(Recorded::Claim(system, claim)) => claim::write(cluster, system, &claim, deadline),
+    match way_back.sync_record.as_deref().map(sync_record::parse) {
+        Some(Recorded::Present(system, sync_record)) => sync_record::write(cluster, system, &sync_record, deadline),
         Some(Recorded::Absent | Recorded::Unreadable(_)) | None => Ok(()),
     }
 }

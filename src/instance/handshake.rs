@@ -10,11 +10,11 @@ use crate::sys::{Deadline, each_concurrently, in_time};
 pub const BRIEF: Duration = Duration::from_millis(200);
 
 /// TCP repeats a lost one after a second.
-pub const PATIENT: Duration = Duration::from_millis(1300);
+pub const FOR_A_LOST_PACKET: Duration = Duration::from_millis(1300);
 
 /// Whether any address of the host accepts a connection. `None` for a Unix socket, or a name that is not resolved within
-/// `patience`.
-pub fn is_accepted(host: &str, port: u16, patience: Duration) -> Option<bool> {
+/// `time_limit`.
+pub fn is_accepted(host: &str, port: u16, time_limit: Duration) -> Option<bool> {
     if host.is_empty() || host.starts_with(['/', '@']) {
         return None;
     }
@@ -22,7 +22,10 @@ pub fn is_accepted(host: &str, port: u16, patience: Duration) -> Option<bool> {
         vec![(address, port).into()]
     } else {
         let name = (host.to_owned(), port);
-        in_time(Deadline::after(patience), move || name.to_socket_addrs())?.ok()?.collect()
+        in_time(Deadline::after(time_limit), move || name.to_socket_addrs())?.ok()?.collect()
     };
-    Some(each_concurrently(&addresses, |address| TcpStream::connect_timeout(address, patience).is_ok()).contains(&true))
+    Some(
+        each_concurrently(&addresses, |address| TcpStream::connect_timeout(address, time_limit).is_ok())
+            .contains(&true),
+    )
 }

@@ -25,7 +25,7 @@ use crate::types::{for_shell, given_settings};
 const DEBIAN: &str = "/etc/postgresql";
 const SUSE: &str = "/usr/lib/postgresql";
 const CONFIG: &str = "postgresql.conf";
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 /// Of a configuration file.
 const LARGEST_FILE: u64 = 16 << 20;
 /// `FirstNormalObjectId`: `initdb` creates nothing from here on.
@@ -46,7 +46,7 @@ pub fn installed(bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
     installed_for(&Parameters::read(|_| None).system_user, bindir)
 }
 
-/// The same for a resource with this `system_user`, who runs the programs.
+/// Like `installed`, for a resource with this `system_user`, who runs the programs.
 pub fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
     let user = || Owner::lookup(user).map_err(|error| error.to_string());
     if let Some(bindir) = bindir {
@@ -84,7 +84,7 @@ fn below(directory: impl AsRef<Path>) -> Vec<PathBuf> {
 
 fn defaults(bindir: PathBuf, user: &Owner) -> Result<Paths, String> {
     let postgres = Program::new(bindir.join("postgres")).owned_by(user).arg("--version");
-    let version = postgres.run(Deadline::after(PATIENCE)).map_err(|error| error.to_string())?;
+    let version = postgres.run(Deadline::after(TIME_LIMIT)).map_err(|error| error.to_string())?;
     let major = version.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse::<u32>().ok());
     let major = major.ok_or_else(|| format!("{postgres} names no version"))?;
     let is_debian = bindir.starts_with("/usr/lib/postgresql");
@@ -114,7 +114,7 @@ fn data_of((name, default): &(String, PathBuf)) -> PathBuf {
 pub fn instances(installed: &[Paths]) -> Vec<Paths> {
     let of_debian = |version: &Paths, directory: PathBuf| {
         let asked = Paths { config: directory.join(CONFIG), data: directory, ..version.clone() };
-        let data = settings::read_one(&asked.instance(), "data_directory", Deadline::after(PATIENCE))?;
+        let data = settings::read_one(&asked.instance(), "data_directory", Deadline::after(TIME_LIMIT))?;
         let config = last_config_file(Path::new(&data)).unwrap_or(asked.config.clone());
         Some(Paths { data: data.into(), config, ..asked })
     };
@@ -244,7 +244,7 @@ impl Paths {
 /// Reads a file as the instance's system user. A missing one is empty.
 pub fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
-    match read_as(path, &owner, LARGEST_FILE, Deadline::after(PATIENCE)) {
+    match read_as(path, &owner, LARGEST_FILE, Deadline::after(TIME_LIMIT)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         read => read.map_err(|error| format!("the user postgres cannot read {}: {error}", path.display())),
     }
@@ -261,7 +261,7 @@ pub fn write(instance: &Instance, path: &Path, most: u32, bytes: Vec<u8>) -> Res
         replace_atomically(&file, &beside(&file, ".pgbaton-new"), |new| write_new(new, mode, &bytes)?.sync_all())?;
         sync_parent(&file)
     };
-    let written = as_owner::run(instance, work, Deadline::after(PATIENCE));
+    let written = as_owner::run(instance, work, Deadline::after(TIME_LIMIT));
     written.map_err(|error| format!("the user postgres cannot write {}: {error}", path.display()))
 }
 

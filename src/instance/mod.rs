@@ -2,7 +2,7 @@
 //!
 //! The modules are layers, and each uses only those before it: [`files`], [`process`], [`wal`], [`server`],
 //! `archive`, `directories`, [`rejoin`], [`position`]. `restore` and `upgrade` stand beside the rejoin, whose worker fills their
-//! standbys. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
+//! standbys. [`peer`] and [`server_status`] use its credentials to ask the servers of other nodes.
 
 pub mod address;
 pub mod admission;
@@ -16,7 +16,6 @@ pub mod listener;
 pub mod other_site;
 pub mod peer;
 pub mod pgbouncer;
-pub mod portrait;
 pub mod position;
 pub mod prepared;
 pub mod process;
@@ -25,6 +24,7 @@ pub mod reconnection;
 pub mod rejoin;
 pub mod restore;
 pub mod server;
+pub mod server_status;
 pub mod tickle;
 pub mod unit;
 pub mod upgrade;

@@ -66,7 +66,7 @@ impl Answer {
         self.all(column).first().copied()
     }
 
-    /// The same, parsed.
+    /// Like `text`, parsed.
     pub fn get<T: FromStr>(&self, column: &str) -> Option<T> {
         self.text(column)?.parse().ok()
     }
@@ -105,7 +105,7 @@ impl Route {
         Route(conninfo_to(instance, &self.0, host, deadline))
     }
 
-    /// The same, but no password is looked up.
+    /// This route, on which no password is looked up.
     pub fn without_passfile(&self) -> Self {
         Route(self.0.with("passfile", "/dev/null/none"))
     }
@@ -153,12 +153,12 @@ impl Route {
         sql: &[String],
         limit: Deadline,
     ) -> Result<Answer, Complaint> {
-        let (mut patience, mut refusal) = (limit.remaining(), None);
+        let (mut time_limit, mut refusal) = (limit.remaining(), None);
         for kind in kinds {
             let statements = sql.iter().filter(|statement| is_understood(kind, statement)).flat_map(|it| ["-c", it]);
             let psql = self.psql(instance, kind, options, limit).map_err(cannot_ask)?;
             if refusal.is_none() {
-                patience = limit.remaining();
+                time_limit = limit.remaining();
             }
             match psql.args(statements).output(limit) {
                 Ok(output) if output.status.code() == Some(2) => {
@@ -173,7 +173,7 @@ impl Route {
                 Err(error) => return Err(cannot_ask(error.to_string())),
             }
         }
-        Err(refusal.unwrap_or_else(|| Complaint::unanswered(patience)))
+        Err(refusal.unwrap_or_else(|| Complaint::unanswered(time_limit)))
     }
 
     fn psql(&self, instance: &Instance, kind: &str, options: &str, deadline: Deadline) -> Result<Program, String> {

@@ -17,7 +17,7 @@ use super::wal::gap;
 use super::wal::reach::{self, end_by_files, segment_by_title, timeline_of_segment};
 use super::wal::records::Kind;
 use crate::instance::psql::{self, Format};
-use crate::policy::wal_end::{Facts, Known, Usable, is_wait_for_wal, known, to_replay, usable, with_reason_against};
+use crate::policy::wal_end::{Known, Usable, WalFacts, is_wait_for_wal, known, to_replay, usable, with_reason_against};
 use crate::sys::Deadline;
 use crate::types::{Lsn, Position, Reach, Timeline, Vote};
 
@@ -54,7 +54,7 @@ pub fn end_of_wal(instance: &Instance, session: &Session, deadline: Deadline) ->
     vote_by(instance, &facts, deadline).reach().map(|reach| reach.position)
 }
 
-fn vote_by(instance: &Instance, facts: &Facts, deadline: Deadline) -> Vote {
+fn vote_by(instance: &Instance, facts: &WalFacts, deadline: Deadline) -> Vote {
     match known(facts, |end| timeline_at(instance, end, facts.segment_size)) {
         Known::Vote(vote) => vote,
         Known::AtLeast(position) => vote_beyond(instance, position, facts, deadline),
@@ -62,7 +62,7 @@ fn vote_by(instance: &Instance, facts: &Facts, deadline: Deadline) -> Vote {
     }
 }
 
-fn vote_beyond(instance: &Instance, at_least: Position, facts: &Facts, deadline: Deadline) -> Vote {
+fn vote_beyond(instance: &Instance, at_least: Position, facts: &WalFacts, deadline: Deadline) -> Vote {
     match reach::end_from(instance, at_least, kind(facts), deadline) {
         Ok(position) => Vote::At(facts.reach(position)),
         Err(why) => Vote::Unknown { why, at_least: Some(at_least) },
@@ -76,7 +76,7 @@ fn timeline_at(instance: &Instance, end: Lsn, segment_size: u64) -> Option<Timel
     timeline_of_segment(&instance.data_directory().join("pg_wal"), end, segment_size)
 }
 
-fn facts(session: &Session, deadline: Deadline) -> Result<Facts, SqlError> {
+fn facts(session: &Session, deadline: Deadline) -> Result<WalFacts, SqlError> {
     let facts = facts_in(&session.query(QUERY, deadline)?);
     facts.ok_or_else(|| SqlError::Broken("the query for the position returned no usable result".to_owned()))
 }
@@ -87,10 +87,10 @@ pub fn waits_for_wal(session: &Session, deadline: Deadline) -> Result<bool, SqlE
     Ok(is_wait_for_wal(event.as_deref()))
 }
 
-fn facts_in(rows: &[Row]) -> Option<Facts> {
+fn facts_in(rows: &[Row]) -> Option<WalFacts> {
     let [event, row] = rows else { return None };
     let timelines = ["received_timeline", "recovery_timeline", "checkpoint_timeline"];
-    Some(Facts {
+    Some(WalFacts {
         in_recovery: row.boolean("in_recovery")?,
         received: row.get("received"),
         replayed: row.get("replayed"),
@@ -100,7 +100,7 @@ fn facts_in(rows: &[Row]) -> Option<Facts> {
     })
 }
 
-fn kind(facts: &Facts) -> Kind {
+fn kind(facts: &WalFacts) -> Kind {
     Kind { segment_size: facts.segment_size, system: None }
 }
 
@@ -219,7 +219,7 @@ mod tests {
             ("segment_size", "16777216"),
         ];
         let row = |values| Row::with(values, "received_timeline checkpoint_timeline segment_size");
-        let expected = Facts {
+        let expected = WalFacts {
             in_recovery: true,
             received: Some(Lsn(400)),
             replayed: Some(Lsn(500)),

@@ -17,7 +17,7 @@ pub fn tls_directory(home: &Path, port: u16) -> PathBuf {
     home.join(if port == DEFAULT_PORT { "pgbaton-tls".to_owned() } else { format!("pgbaton-tls-{port}") })
 }
 
-/// The same, if it has them.
+/// Like `tls_directory`, if it has them.
 pub fn filled_tls_directory(home: &Path, port: u16) -> Option<String> {
     let directory = tls_directory(home, port);
     TLS_FILES.iter().all(|name| directory.join(name).exists()).then(|| directory.display().to_string())

@@ -95,9 +95,9 @@ fn await_any(addresses: &[SocketAddr], deadline: Deadline) -> bool {
     let began = Instant::now();
     while !deadline.has_passed() {
         // It grows, so that a distant primary gets time to answer.
-        let patience = BETWEEN_LOOKS.max(began.elapsed() / 20);
-        let turn = Deadline::after(patience);
-        if addresses.iter().any(|address| TcpStream::connect_timeout(address, patience).is_ok()) {
+        let time_limit = BETWEEN_LOOKS.max(began.elapsed() / 20);
+        let turn = Deadline::after(time_limit);
+        if addresses.iter().any(|address| TcpStream::connect_timeout(address, time_limit).is_ok()) {
             return true;
         }
         std::thread::sleep(turn.remaining());

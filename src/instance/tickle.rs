@@ -73,8 +73,8 @@ fn octets(address: IpAddr) -> Vec<u8> {
 /// The Internet checksum (RFC 1071) of an even number of bytes.
 fn checksum(bytes: &[u8]) -> u16 {
     let mut sum = 0_u16;
-    for word in bytes.chunks_exact(2) {
-        let (low, carry) = sum.overflowing_add(u16::from_be_bytes([word[0], word[1]]));
+    for word in bytes.as_chunks().0 {
+        let (low, carry) = sum.overflowing_add(u16::from_be_bytes(*word));
         sum = low + u16::from(carry);
     }
     !sum

@@ -9,7 +9,7 @@ use crate::parameters::Parameters;
 use crate::sys::{Deadline, Owner, Program, read_untrusted};
 use crate::types::split_words;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// The `EnvironmentFile` of the unit that a mask hides.
 const SUSES_FILE: &str = "/etc/sysconfig/postgresql";
@@ -17,13 +17,13 @@ const SUSES_FILE: &str = "/etc/sysconfig/postgresql";
 /// Empty if systemd does not tell.
 pub fn property(unit: &str, name: &str) -> String {
     let show = Program::new("systemctl").args(["show", "--value", "-p", name, "--", unit]);
-    show.run(Deadline::after(PATIENCE)).unwrap_or_default().trim().to_owned()
+    show.run(Deadline::after(TIME_LIMIT)).unwrap_or_default().trim().to_owned()
 }
 
 /// The services with such a name that run or are enabled, among others: systemd has those loaded.
 pub fn loaded(pattern: &str) -> Result<Vec<String>, String> {
     let list = Program::new("systemctl").args(["list-units", "--all", "--plain", "--no-legend", "--type=service"]);
-    let listed = list.arg(pattern).run(Deadline::after(PATIENCE)).map_err(|error| error.to_string())?;
+    let listed = list.arg(pattern).run(Deadline::after(TIME_LIMIT)).map_err(|error| error.to_string())?;
     Ok(listed.lines().filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect())
 }
 
@@ -38,7 +38,7 @@ pub fn starts_at_boot(unit: &str) -> bool {
 
 /// The unit's file with its drop-ins.
 pub fn text(unit: &str) -> String {
-    Program::new("systemctl").args(["cat", "--", unit]).run(Deadline::after(PATIENCE)).unwrap_or_default()
+    Program::new("systemctl").args(["cat", "--", unit]).run(Deadline::after(TIME_LIMIT)).unwrap_or_default()
 }
 
 /// The absolute paths among the arguments of the unit's command, and in the variables that those name.
@@ -111,8 +111,8 @@ pub fn variables(unit: &str) -> Vec<(String, String)> {
 fn text_of(file: &Path) -> String {
     const LARGEST: u64 = 1 << 20;
     let Ok(user) = Owner::lookup(&Parameters::read(|_| None).system_user) else { return String::new() };
-    let bytes = read_untrusted(file, &user, LARGEST, Deadline::after(PATIENCE)).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
+    let bytes = read_untrusted(file, &user, LARGEST, Deadline::after(TIME_LIMIT)).unwrap_or_default();
+    String::from_utf8_lossy_owned(bytes)
 }
 
 /// A unit's `Environment=` and `EnvironmentFile=`.

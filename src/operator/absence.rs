@@ -9,7 +9,7 @@ use super::invocation::Invocation;
 use super::pgbouncer::plan::Pausing;
 use super::{change, explain, switchover};
 use crate::policy::commands::absence::{Absence, IfPrimary};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::views::Findings;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::NodeName;
@@ -17,7 +17,7 @@ use crate::types::NodeName;
 /// One look at one resource, with the node that is meant.
 pub(super) struct Examined {
     pub(super) context: Context,
-    pub(super) facts: Facts,
+    pub(super) facts: ClusterFacts,
     pub(super) findings: Findings,
     pub(super) member: Member,
 }

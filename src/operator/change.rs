@@ -25,7 +25,8 @@ use crate::types::{About, NodeName, Order, Reply, Role, Task, span};
 
 /// How long Pacemaker gets to finish what it is doing to the resource.
 const SETTLING: Duration = Duration::from_secs(30);
-/// The same for a command that is half done, while an action runs. A start or stop on a slow disk takes minutes.
+/// Like `SETTLING`, for a command that is half done, while an action runs. A start or stop on a slow disk takes
+/// minutes.
 const FINISHING: Duration = Duration::from_secs(300);
 /// How long Pacemaker gets for one step towards forgetting a probe.
 const FORGETTING: Duration = Duration::from_secs(15);

@@ -8,9 +8,9 @@ use super::output::Output;
 use super::turn::user_at;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::Grade;
 use crate::policy::findings::gate::{self, Forbidden, Operation};
-use crate::policy::findings::sheet::Grade;
 use crate::policy::findings::views::{Findings, Found};
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
@@ -96,19 +96,19 @@ impl Context {
     }
 
     /// The facts that `status` has.
-    pub(super) fn facts(&self, deadline: Deadline) -> Result<Facts, Error> {
+    pub(super) fn facts(&self, deadline: Deadline) -> Result<ClusterFacts, Error> {
         self.invocation.timeouts.gather_facts(deadline, |limit| {
             findings::for_status(&self.snapshot, &self.definition, self.program(), limit)
         })
     }
 
     /// The facts for a command that makes another node the primary.
-    pub(super) fn facts_for_move(&self, deadline: Deadline) -> Result<Facts, Error> {
+    pub(super) fn facts_for_move(&self, deadline: Deadline) -> Result<ClusterFacts, Error> {
         Ok(self.with_planned_move(self.facts_for_restart(deadline)?, None))
     }
 
     /// Those of them that matter if the primary stays where it is.
-    pub(super) fn facts_for_restart(&self, deadline: Deadline) -> Result<Facts, Error> {
+    pub(super) fn facts_for_restart(&self, deadline: Deadline) -> Result<ClusterFacts, Error> {
         self.invocation
             .timeouts
             .gather_facts(deadline, |limit| findings::for_move(&self.snapshot, &self.definition, self.program(), limit))
@@ -116,8 +116,8 @@ impl Context {
 
     /// Adds what a move of the primary would destroy, also one to the `other` site. That has a time of its own, since
     /// running out of it is a refusal.
-    pub(super) fn with_planned_move(&self, facts: Facts, other: Option<&Other>) -> Facts {
-        Facts { planned_move: planned_move::gather(&facts, other, self.deadline(15)), ..facts }
+    pub(super) fn with_planned_move(&self, facts: ClusterFacts, other: Option<&Other>) -> ClusterFacts {
+        ClusterFacts { planned_move: planned_move::gather(&facts, other, self.deadline(15)), ..facts }
     }
 
     /// Refuses a step other than a switchover that ends the running primary, if it destroys something. `node` comes next.
@@ -137,7 +137,7 @@ impl Context {
     }
 
     /// Applies every rule of the table of findings.
-    pub(super) fn judge(&self, facts: &Facts) -> Findings {
+    pub(super) fn judge(&self, facts: &ClusterFacts) -> Findings {
         let findings = self.invocation.ignored.apply(Findings::of(facts), facts.resource(), self.out);
         for Found { row, finding, .. } in findings.all().filter(|found| found.finding.grade != Grade::Unchecked) {
             log::debug!("verdict of the rule {}, which forbids {:?}: {finding:?}", row.id, row.forbids);

@@ -17,7 +17,7 @@ use crate::policy::election::scores::Scores;
 use crate::policy::election::words::{advise, explain_verdict};
 use crate::policy::failover::forecast::{Election, Forecast, promotes};
 use crate::policy::failover::outlook::{self, keeps_quorum, survivor};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::overview::commits;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned, in_words};
@@ -59,7 +59,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
 }
 
 /// What remains if this node is lost, by facts that the caller has already.
-pub(super) fn without(context: &Context, facts: &Facts, lost: &NodeName) -> Result<Remains, Error> {
+pub(super) fn without(context: &Context, facts: &ClusterFacts, lost: &NodeName) -> Result<Remains, Error> {
     let seen = (&facts.overview, &facts.published, facts.site_view());
     let account = examine(context, seen, vec![lost.clone()], context.deadline(5))?;
     Ok(match account.quorum {
@@ -134,7 +134,7 @@ fn foresee(
 struct Advice {
     why: String,
     command: Option<String>,
-    /// The same by Pacemaker's tools. Scripts may run it, since it asks nothing.
+    /// Like `command`, by Pacemaker's tools. Scripts may run it, since it asks nothing.
     recipe: Option<String>,
 }
 

@@ -6,7 +6,7 @@ use super::context::Context;
 use super::error::{Error, Exit};
 use super::invocation::wait_for;
 use crate::cluster::{ClusterError, address, retry, site};
-use crate::policy::clients::address::patience;
+use crate::policy::clients::address::time_limit;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::sync::target;
@@ -26,7 +26,7 @@ pub(super) fn is_stopped(context: &Context, overview: &Overview) -> bool {
 
 /// Whether the new records must name the nodes that have the commits.
 pub(super) fn is_synchronous(context: &Context, overview: &Overview) -> bool {
-    target::Wish::is_demanded(&context.definition.parameters()) || overview.durable.claim != Recorded::Absent
+    target::Wish::is_demanded(&context.definition.parameters()) || overview.records.sync_record != Recorded::Absent
 }
 
 /// The command that enables or disables the resource.
@@ -86,7 +86,7 @@ pub(super) fn start_all(
     });
     let Some(primary) = primary else { return Ok(Started::NoPrimaryYet) };
     let parts = address::of_primary(&released.snapshot.cib, &released.definition);
-    wait_for(patience(&parts, FOLLOWERS), || Ok(context.again()?.glance()?.stopped_followers().is_empty()));
+    wait_for(time_limit(&parts, FOLLOWERS), || Ok(context.again()?.glance()?.stopped_followers().is_empty()));
     context.out.step(&format!("{primary} is the primary"));
     Ok(Started::Primary)
 }

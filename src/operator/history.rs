@@ -45,7 +45,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
                 "the promotion history {why}; upgrade pgbaton on this node, or remove it with: {remove}"
             ))
         })?;
-    let unlisted = cib.durable(cluster)?.record.filter(|record| history.of(record).is_none());
+    let unlisted = cib.records(cluster)?.record.filter(|record| history.of(record).is_none());
     let until = (context.snapshot.source == Source::Live && unlisted.is_none()).then(|| now().into());
     let kept = reports::read_kept(cluster, cib);
     let mut terms = terms(&history.entries, until, &kept);

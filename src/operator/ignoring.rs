@@ -11,7 +11,7 @@ use super::output::{Output, Tone, complain};
 use super::timeouts::Timeouts;
 use super::turn::user_at;
 use crate::cluster::{Cluster, decisions};
-use crate::policy::findings::sheet::Scope;
+use crate::policy::findings::finding::Scope;
 use crate::policy::findings::views::{Findings, Found, rows_named};
 use crate::survey::snapshot::Snapshot;
 use crate::sys::now;

@@ -8,8 +8,8 @@ pub fn paragraph(label: &str, text: &str) -> String {
     fill(label, text.split(' '), "")
 }
 
-/// The same for a text that may end with a command of pgbaton's. If it is too wide, that gets lines of its own, so that
-/// it can be pasted.
+/// Like `paragraph`, for a text that may end with a command of pgbaton's. If it is too wide, that gets lines of its
+/// own, so that it can be pasted.
 pub(super) fn advice(label: &str, text: &str) -> String {
     let is_too_wide = label.len() + text.len() > WIDTH;
     match text.rsplit_once(": pgbaton ") {
@@ -25,7 +25,7 @@ pub(super) fn advice(label: &str, text: &str) -> String {
     }
 }
 
-/// The same for a command, so that a shell still takes it: lines end with a backslash, and not within quotes.
+/// Like `paragraph`, for a command, so that a shell still takes it: lines end with a backslash, and not within quotes.
 /// Only XML and queries are broken there, outside their values, where a line break means no more than a blank.
 pub fn command(label: &str, text: &str) -> String {
     let mut open = None;

@@ -179,7 +179,13 @@ impl Plan {
     fn release(&self) -> Result<(), Error> {
         let (context, node, primary) = (&self.context, &self.target.name, &self.permit.primary);
         change::check_order(context, node, self.task())?;
-        let mut others = context.glance()?.durable.claim.claim().map(|claim| claim.nodes.clone()).unwrap_or_default();
+        let mut others = context
+            .glance()?
+            .records
+            .sync_record
+            .sync_record()
+            .map(|sync_record| sync_record.nodes.clone())
+            .unwrap_or_default();
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
         change::order(context, primary, Task::Release(node.clone()), REPLY)?;
@@ -244,8 +250,8 @@ impl Plan {
         let (Context { cluster, invocation, .. }, node) = (&self.context, &order.node);
         retry::set_order(cluster, node, Some(order), invocation.deadline(5))?;
         retry::clean_up(cluster, node, invocation.deadline(30))?;
-        let (mut pace, patience) = (Pace::up_to(Duration::from_secs(1)), Deadline::after(REPLY));
-        while pace.step(patience) {
+        let (mut pace, time_limit) = (Pace::up_to(Duration::from_secs(1)), Deadline::after(REPLY));
+        while pace.step(time_limit) {
             // In this order: a start replies before it returns.
             let runs = is_steady(named(&self.context.again()?.glance()?, node.as_str())?);
             let reply = last_reply(&self.context, node)?.filter(|(id, _)| *id == order.id());
@@ -260,7 +266,7 @@ impl Plan {
 }
 
 /// Prints each state of the node until it streams.
-fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), Error> {
+fn follow(context: &Context, node: &NodeName, time_limit: Deadline) -> Result<(), Error> {
     let (mut pace, mut shown) = (Pace::up_to(Duration::from_secs(2)), String::new());
     let (mut since, mut next_reminder) = (Instant::now(), REMINDER);
     loop {
@@ -292,7 +298,7 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
                 Exit::Attention.because(format!("the clone on {node} has not succeeded so far: {shown}; {cure}"))
             );
         }
-        if context.invocation.is_interrupted() || !pace.step(patience) {
+        if context.invocation.is_interrupted() || !pace.step(time_limit) {
             return Err(
                 Exit::UnderWay.because(format!("still under way on {node}: {shown}; follow it with pgbaton status"))
             );

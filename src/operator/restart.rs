@@ -83,11 +83,11 @@ fn restart(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let facts = context.facts_for_move(invocation.deadline(6))?;
     let (findings, before) = (context.judge(&facts), facts.overview);
     let mut steps = plan(&context, &before, arguments)?;
-    if let Some((node, manner)) = steps.iter_mut().find(|(_, manner)| *manner == Manner::Switchover) {
-        if let Some(loss) = gate::loss_by_any_move(&findings, &before) {
-            *manner = Manner::InPlace;
-            context.out.labelled(Tone::Plain, "note  ", &format!("{node} stays the primary: {loss}"));
-        }
+    if let Some((node, manner)) = steps.iter_mut().find(|(_, manner)| *manner == Manner::Switchover)
+        && let Some(loss) = gate::loss_by_any_move(&findings, &before)
+    {
+        *manner = Manner::InPlace;
+        context.out.labelled(Tone::Plain, "note  ", &format!("{node} stays the primary: {loss}"));
     }
     for (node, manner) in &steps {
         // The switchover's target is chosen later: the restarts before it may cure what speaks against one.

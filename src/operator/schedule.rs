@@ -152,7 +152,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     for resource in cib.resources() {
         let mut entries = schedule::read(&cib, &Cluster::new(resource)).into_iter();
         if let Some(entry) = entries.find(|it| it.at == at && it.outcome.is_none() && here.as_ref() == Some(&it.node)) {
-            let invocation = invocation.for_resource(&resource);
+            let invocation = invocation.for_resource(resource);
             outcome = Context::to_change(&invocation).and_then(|context| carry_out(&context, &entry)).and(outcome);
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::error::{Error, Exit};
 use crate::cluster::{ClusterError, allow_calls_of};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::sys::{Deadline, interruptions};
 
 /// The greatest factor, which makes 40 s of the usual five.
@@ -70,8 +70,8 @@ impl Timeouts {
     pub fn gather_facts(
         &self,
         first: Deadline,
-        gather: impl Fn(Deadline) -> Result<Facts, ClusterError>,
-    ) -> Result<Facts, Error> {
+        gather: impl Fn(Deadline) -> Result<ClusterFacts, ClusterError>,
+    ) -> Result<ClusterFacts, Error> {
         let (time, facts) = (first.remaining(), self.look(first, &gather)?);
         let may_repeat = self.factor.load(Ordering::Relaxed) > 0 && interruptions() == 0;
         if may_repeat && !facts.busy_nodes().is_empty() {

@@ -50,7 +50,7 @@ use std::collections::BTreeMap;
 
 use super::instance_state::{Activity, InstanceState, Remark};
 use super::lifecycle::raised::{Lower, in_words};
-use crate::policy::standby::standby_health::{Course, Health, Stall};
+use crate::policy::standby::standby_health::{Health, Stall, TimelineRelation};
 use crate::types::{NodeName, Role};
 
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
@@ -143,7 +143,7 @@ impl Condition {
     }
 
     /// Corrects the condition of a standby whose WAL receiver streams.
-    pub fn with_health(self, health: Health, course: Course) -> Self {
+    pub fn with_health(self, health: Health, relation: TimelineRelation) -> Self {
         if !self.state.is_streaming() {
             return self;
         }
@@ -156,7 +156,7 @@ impl Condition {
                 Activity::Stalled,
                 "its replay does not advance; see PostgreSQL's log, and check the disk and the network",
             ),
-            Health::CaughtUp | Health::Advancing | Health::HeldBack if course == Course::Same => self,
+            Health::CaughtUp | Health::Advancing | Health::HeldBack if relation == TimelineRelation::Same => self,
             Health::CaughtUp | Health::Advancing | Health::HeldBack => Self::new(self.role, Activity::CatchingUp, None),
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::types::{History, Lsn, Moment, Position, Timeline, Vote, for_shell};
 
 /// Where recovery stops.
@@ -134,10 +134,10 @@ pub fn with_old_wal(command: &str, wal: &Path, timeline: Timeline) -> String {
 
 /// How far the cluster is known to have written on this timeline, if a recovery to the end of the archive has stopped well
 /// before that. A shutdown's own checkpoint is never archived.
-pub fn missed_end(durable: &Durable, timeline: Timeline, reached: Lsn) -> Option<Lsn> {
+pub fn missed_end(records: &Records, timeline: Timeline, reached: Lsn) -> Option<Lsn> {
     const PAGE: u64 = 8192;
-    let ends = durable.final_positions.iter().filter(|(_, at, _)| at.timeline == timeline).map(|(_, at, _)| at.end);
-    let last = durable.record.as_ref().map(|record| record.history.last()).filter(|last| last.timeline == timeline);
+    let ends = records.final_positions.iter().filter(|(_, at, _)| at.timeline == timeline).map(|(_, at, _)| at.end);
+    let last = records.record.as_ref().map(|record| record.history.last()).filter(|last| last.timeline == timeline);
     ends.chain(last.map(|last| last.begin)).max().filter(|end| end.bytes_beyond(reached) > PAGE)
 }
 
@@ -227,9 +227,9 @@ mod tests {
     #[test]
     fn a_recovery_that_ends_before_the_clusters_wal_is_noticed() {
         let left = Position { timeline: Timeline(2), end: Lsn(0x500_0028) };
-        let durable = Durable { final_positions: vec![("a".parse().unwrap(), left, None)], ..Durable::default() };
-        assert_eq!(missed_end(&durable, Timeline(2), Lsn(0x300_0000)), Some(left.end));
-        assert_eq!(missed_end(&durable, Timeline(2), Lsn(0x500_0000)), None);
-        assert_eq!(missed_end(&durable, Timeline(1), Lsn(0x300_0000)), None);
+        let records = Records { final_positions: vec![("a".parse().unwrap(), left, None)], ..Records::default() };
+        assert_eq!(missed_end(&records, Timeline(2), Lsn(0x300_0000)), Some(left.end));
+        assert_eq!(missed_end(&records, Timeline(2), Lsn(0x500_0000)), None);
+        assert_eq!(missed_end(&records, Timeline(1), Lsn(0x300_0000)), None);
     }
 }

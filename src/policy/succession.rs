@@ -25,7 +25,7 @@ pub struct Causes {
 
 /// What the promoted node knows. Times are since the Unix epoch.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct PromotionFacts {
     /// When it was promoted.
     pub at: Duration,
     /// The nodes that it has seen promoted since its instance was started.
@@ -39,7 +39,7 @@ pub struct Facts {
 }
 
 /// The entry for the promotion that replaces the record `before` by `record`.
-pub fn entry(record: &Record, before: Option<&Record>, facts: Facts) -> Promotion {
+pub fn entry(record: &Record, before: Option<&Record>, facts: PromotionFacts) -> Promotion {
     let (left, previous) = before.map(|before| (before.history.last().timeline, before.primary.clone())).unzip();
     let at = Moment::from(facts.at);
     let handed_over = facts.handovers.iter().filter(|(of, _)| Some(*of) == left).map(|(_, at)| *at).max();
@@ -94,10 +94,10 @@ mod tests {
     use super::*;
 
     /// `node` is promoted two seconds after srv1 has handed over at alice's request, but for `change`.
-    fn told(node: &str, change: fn(&mut Facts)) -> String {
+    fn told(node: &str, change: fn(&mut PromotionFacts)) -> String {
         let intent =
             Intent { leaving: Timeline(2), until: Moment(600), who: "alice".into(), why: Some("kernel".into()) };
-        let mut facts = Facts {
+        let mut facts = PromotionFacts {
             at: Duration::from_secs(100),
             seen_promoted: vec!["srv1".into()],
             handovers: vec![(Timeline(2), Duration::from_secs(98)), (Timeline(2), Duration::from_secs(10))],
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn without_a_handover_of_the_last_timeline_the_primary_has_failed() {
-        let crash = |facts: &mut Facts| {
+        let crash = |facts: &mut PromotionFacts| {
             facts.handovers = vec![(Timeline(1), Duration::ZERO)];
             facts.causes.failure = Some("monitor failed".into());
         };

@@ -18,7 +18,7 @@ const WAITS_FOR_WAL: [&str; 3] = ["RecoveryWalStream", "RecoveryRetrieveRetryInt
 
 /// What a running server reports about its WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub struct WalFacts {
     pub in_recovery: bool,
     pub received: Option<Lsn>,
     pub replayed: Option<Lsn>,
@@ -41,7 +41,7 @@ pub enum Known {
     Nothing,
 }
 
-impl Facts {
+impl WalFacts {
     /// What is sent to others: `GetStandbyFlushRecPtr` in PostgreSQL's walsender.c.
     fn sent(&self) -> Lsn {
         self.received.max(self.replayed).unwrap_or(Lsn(0))
@@ -56,7 +56,7 @@ impl Facts {
 }
 
 /// The end of WAL as far as the server knows it. `timeline_of` looks up the timeline of the segment in which the WAL ends.
-pub fn known(facts: &Facts, timeline_of: impl Fn(Lsn) -> Option<Timeline>) -> Known {
+pub fn known(facts: &WalFacts, timeline_of: impl Fn(Lsn) -> Option<Timeline>) -> Known {
     if !facts.in_recovery {
         return Known::Vote(Vote::Primary);
     }
@@ -73,7 +73,7 @@ pub fn known(facts: &Facts, timeline_of: impl Fn(Lsn) -> Option<Timeline>) -> Kn
 }
 
 /// Marks a paused standby of version 12 as unfit: it stays paused when promoted (`recoveryPausesHere`).
-pub fn with_reason_against(vote: Vote, facts: &Facts, major_version: impl Fn() -> Option<u32>) -> Vote {
+pub fn with_reason_against(vote: Vote, facts: &WalFacts, major_version: impl Fn() -> Option<u32>) -> Vote {
     let paused = facts.startup_waits_on.as_deref() == Some("RecoveryPause");
     match vote {
         Vote::At(reach) if paused && major_version().is_some_and(|major| major < 13) => {
@@ -126,8 +126,8 @@ pub fn to_replay(end: Lsn, segment: Option<Lsn>, redo: Lsn, segment_size: u64) -
 mod tests {
     use super::*;
 
-    fn standby(received: Option<u64>, replayed: u64, waits_on: Option<&str>) -> Facts {
-        Facts {
+    fn standby(received: Option<u64>, replayed: u64, waits_on: Option<&str>) -> WalFacts {
+        WalFacts {
             in_recovery: true,
             received: received.map(Lsn),
             replayed: Some(Lsn(replayed)),
@@ -137,7 +137,7 @@ mod tests {
         }
     }
 
-    fn end(facts: &Facts) -> Option<u64> {
+    fn end(facts: &WalFacts) -> Option<u64> {
         match known(facts, |_| None) {
             Known::Vote(Vote::At(reach)) => Some(reach.end().0),
             _ => None,
@@ -213,9 +213,9 @@ mod tests {
                 assert_eq!(known(&standby(received, 500, event), |_| None), files, "{event:?}");
             }
         }
-        let nothing = Facts { replayed: None, ..standby(None, 500, None) };
+        let nothing = WalFacts { replayed: None, ..standby(None, 500, None) };
         assert_eq!(known(&nothing, |_| None), Known::Nothing);
-        let nothing = Facts { timelines: Vec::new(), ..standby(None, 500, None) };
+        let nothing = WalFacts { timelines: Vec::new(), ..standby(None, 500, None) };
         assert_eq!(known(&nothing, |_| None), Known::Nothing);
     }
 
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn a_primary_is_a_primary() {
-        let facts = Facts { in_recovery: false, ..standby(None, 500, None) };
+        let facts = WalFacts { in_recovery: false, ..standby(None, 500, None) };
         assert_eq!(known(&facts, |_| None), Known::Vote(Vote::Primary));
     }
 

@@ -26,7 +26,7 @@ use super::slots::view::Volume;
 use crate::types::{Moment, NodeName, SlotName};
 
 /// How long before its end a certificate or password is warned of.
-const NOTICE: Duration = Duration::from_secs(14 * 86_400);
+const NOTICE: Duration = Duration::from_hours(336);
 
 /// What one look at a node has found.
 #[derive(Clone, Debug, Default)]
@@ -272,7 +272,7 @@ impl Report {
     /// The warnings, unless no monitor has confirmed them for long: the node may be in maintenance mode, or run a
     /// release that does not withdraw them.
     pub fn current(&self, now: Moment) -> &[Warning] {
-        if now.since(Moment(self.at)) < Duration::from_secs(15 * 60) { &self.warnings } else { &[] }
+        if now.since(Moment(self.at)) < Duration::from_mins(15) { &self.warnings } else { &[] }
     }
 
     /// Whether to replace a report that was published this long ago. Pacemaker logs each new value.
@@ -303,7 +303,7 @@ pub fn with_other_collations(own: &Collations, reports: &BTreeMap<NodeName, Repo
 
 /// What `status` knows of all nodes.
 #[derive(Debug, Default)]
-pub struct Forewarnings {
+pub struct NodeWarnings {
     pub reports: BTreeMap<NodeName, Report>,
     /// Why there are no reports, if they could not be read.
     pub unread: Option<String>,
@@ -394,10 +394,11 @@ fn space_threshold(volume: &Usage, server: Option<&ServerReadings>) -> u64 {
         return (total / 20).min(100 << 20);
     }
     let mut threshold = (total / 10).clamp(256 << 20, 100 << 30);
-    if let Some(server) = server {
-        if volume.has_wal && server.slots.iter().any(|slot| SlotName::recognized(&slot.name).is_some()) {
-            threshold = threshold.max(2 * Volume { free, size: total }.limit(server.segment, server.slot_bound));
-        }
+    if let Some(server) = server
+        && volume.has_wal
+        && server.slots.iter().any(|slot| SlotName::recognized(&slot.name).is_some())
+    {
+        threshold = threshold.max(2 * Volume { free, size: total }.limit(server.segment, server.slot_bound));
     }
     threshold.min(total / 4)
 }

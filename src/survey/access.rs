@@ -5,10 +5,10 @@ use std::net::{IpAddr, TcpStream};
 
 use super::overview::{instance, route};
 use crate::instance::admission;
-use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
+use crate::instance::handshake::{BRIEF, FOR_A_LOST_PACKET, is_accepted};
 use crate::instance::peer::{BOTH, SETTINGS, SQL};
 use crate::policy::clients::listening::has_wildcard_for;
-use crate::policy::findings::facts::{Admission, Facts};
+use crate::policy::findings::facts::{Admission, ClusterFacts};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::silence::{Complaint, Silence};
@@ -17,7 +17,7 @@ use crate::types::NodeName;
 
 /// Only a try tells whether a primary with a list of addresses has bound the virtual ones: they may have been on its
 /// node when it started.
-pub(super) fn closed_addresses(facts: &Facts) -> Vec<IpAddr> {
+pub(super) fn closed_addresses(facts: &ClusterFacts) -> Vec<IpAddr> {
     let overview = &facts.overview;
     let primary = overview.leader().map(|primary| &primary.name);
     let list = primary.and_then(|node| overview.server(node)?.listens_on.as_deref());
@@ -40,12 +40,12 @@ pub(super) fn closed_addresses(facts: &Facts) -> Vec<IpAddr> {
 }
 
 /// The other nodes whose server has not answered in time, and whose kernel does not either. Those are not just busy.
-pub(super) fn silent_ports(facts: &Facts, deadline: Deadline) -> Vec<NodeName> {
+pub(super) fn silent_ports(facts: &ClusterFacts, deadline: Deadline) -> Vec<NodeName> {
     let overview = &facts.overview;
     let is_late = |it: &&Member| matches!(overview.answer(&it.name), Some(Err(silence)) if silence.is_late());
     let late: Vec<_> = overview.status.members.iter().filter(is_late).filter(|it| !facts.is_here(&it.name)).collect();
-    let (port, patience) = (facts.port(), (deadline.remaining() / 3).clamp(BRIEF, PATIENT));
-    let answers = each_concurrently(&late, |member| is_accepted(&member.address, port, patience));
+    let (port, time_limit) = (facts.port(), (deadline.remaining() / 3).clamp(BRIEF, FOR_A_LOST_PACKET));
+    let answers = each_concurrently(&late, |member| is_accepted(&member.address, port, time_limit));
     late.iter().zip(answers).filter(|(_, answer)| *answer == Some(false)).map(|(it, _)| it.name.clone()).collect()
 }
 
@@ -56,14 +56,14 @@ pub(super) fn admission(overview: &Overview, deadline: Deadline) -> Result<Admis
         return Err(silence.about(&primary.name));
     }
     let host = (overview.here.as_ref() != Some(&primary.name)).then(|| primary.address.clone());
-    let (source, definition, patience) = (overview.source, overview.definition.clone(), deadline.remaining());
+    let (source, definition, time_limit) = (overview.source, overview.definition.clone(), deadline.remaining());
     let ask = move || {
         let instance = instance(source, &definition)?;
         let route = route(&instance, host.as_deref(), deadline)?;
         // In a session that is read-only if a client's would be.
         route.ask_with(SETTINGS, &instance, &[BOTH, SQL], &admission::statements(), deadline).map_err(Silence::from)
     };
-    let answer = in_time(deadline, ask).unwrap_or_else(|| Err(Complaint::unanswered(patience).into()));
+    let answer = in_time(deadline, ask).unwrap_or_else(|| Err(Complaint::unanswered(time_limit).into()));
     let answer = answer.map_err(|silence| silence.about(&primary.name))?;
     admission::read(&answer).ok_or_else(|| format!("{} does not tell that to this node", primary.name).into())
 }

@@ -100,7 +100,7 @@ fn runs(root: &Element, resource: &str) -> Vec<Run> {
 }
 
 fn damaged(cib: &Cib, cluster: &Cluster) -> Vec<String> {
-    let failure = cib.durable(cluster).err().map(|error| error.to_string());
+    let failure = cib.records(cluster).err().map(|error| error.to_string());
     let name = promotion_history::name(cluster);
     let of_history = match promotion_history::parse(&cib.property(&name).unwrap_or_default()) {
         Ok(history) => (history.damaged > 0).then(|| format!("ignoring {} of the entries in {name}", history.damaged)),

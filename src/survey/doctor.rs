@@ -17,7 +17,7 @@ use crate::instance::server::connect;
 use crate::instance::{Instance, installation, unit};
 use crate::parameters::Parameters;
 use crate::policy::doctor::facts::{Answers, BackupTool, Known, Leftovers, Local, Systemd, get, major};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
@@ -27,7 +27,7 @@ use crate::sys::{Background, Deadline, Owner, Program, concurrently, read_text, 
 use crate::types::{NodeName, is_true};
 
 /// Adds all that only `doctor` examines.
-pub fn add_setup(facts: &mut Facts, deadline: Deadline) {
+pub fn add_setup(facts: &mut ClusterFacts, deadline: Deadline) {
     let (overview, half) = (&facts.overview, deadline.remaining() / 2);
     let local = begin_local(overview, deadline);
     let restore_status = begin_restore_command(facts, deadline);
@@ -61,7 +61,7 @@ pub fn add_setup(facts: &mut Facts, deadline: Deadline) {
 
 /// A standby archives nothing until it is promoted. But its `restore_command` usually has the same program and
 /// configuration as its `archive_command`, and can be asked for a file that the archive is known to have.
-fn backup_tool(facts: &Facts, deadline: Deadline) -> Known<BackupTool> {
+fn backup_tool(facts: &ClusterFacts, deadline: Deadline) -> Known<BackupTool> {
     let primary = facts.primary("last_archived").ok().filter(|(_, answer)| get(answer, "archive_mode") == "on");
     let name = primary.map(|(_, answer)| get(answer, "last_archived").to_owned());
     // Not every program delivers a partial segment, or the history file of a backup.
@@ -74,13 +74,13 @@ fn backup_tool(facts: &Facts, deadline: Deadline) -> Known<BackupTool> {
     Background::begin(examine).wait(deadline).ok_or_else(|| "archive_command cannot be examined in time".to_owned())
 }
 
-fn begin_restore_command(facts: &Facts, deadline: Deadline) -> Background<Option<u8>> {
+fn begin_restore_command(facts: &ClusterFacts, deadline: Deadline) -> Background<Option<u8>> {
     let has_instance = overview::instance(facts.overview.source, &facts.overview.definition).is_ok();
     let instance = has_instance.then(|| Instance::new(&facts.parameters, facts.resource()));
     Background::begin(move || archive::try_restore_command(&instance?, archive::NO_SUCH_FILE, 1, deadline))
 }
 
-fn leftovers(facts: &Facts, has_systemd: bool) -> Leftovers {
+fn leftovers(facts: &ClusterFacts, has_systemd: bool) -> Leftovers {
     let instance = Instance::new(&facts.parameters, facts.resource());
     let managers = if has_systemd { unit::address_managers() } else { Vec::new() };
     Leftovers {
@@ -166,7 +166,7 @@ fn streaming(overview: &Overview, deadline: Deadline) -> Answers {
     ask(overview, Way::AsStandby(PHYSICAL), &["IDENTIFY_SYSTEM".to_owned()], deadline)
 }
 
-/// The same without this node's own server, which would log its refusal.
+/// Like `streaming`, without this node's own server, which would log its refusal.
 pub(super) fn streaming_from_others(overview: &Overview, deadline: Deadline) -> Answers {
     let mut others = overview.clone();
     others.servers.retain(|(node, _)| Some(node) != overview.here.as_ref());

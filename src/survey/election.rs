@@ -2,14 +2,14 @@
 
 use super::node::Node;
 use super::primary::Primaries;
-use super::records::Records;
+use super::records::RecordReader;
 use crate::cluster::ClusterError;
 use crate::instance::Instance;
 use crate::instance::files::{control, data_directory};
 use crate::instance::process::progress;
 use crate::policy::election::candidacy::OnRecord;
 use crate::policy::election::count::{Questions, Round, verdict};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::rules::Verdict;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, SystemId, Timeline, Vote};
@@ -22,7 +22,7 @@ pub type TimedOut<'a> = &'a dyn Fn(&[(NodeName, Vote)]) -> bool;
 pub struct Count<'a> {
     instance: &'a Instance,
     deadline: Deadline,
-    records: Records<'a>,
+    reader: RecordReader<'a>,
     primaries: Primaries<'a>,
 }
 
@@ -32,7 +32,7 @@ impl<'a> Count<'a> {
         Self {
             instance: &node.instance,
             deadline: node.deadline,
-            records: Records::new(node),
+            reader: RecordReader::new(node),
             primaries: Primaries::new(node),
         }
     }
@@ -52,7 +52,7 @@ struct Inquiry<'a> {
 impl Questions for Inquiry<'_> {
     type Error = Failure;
 
-    /// A claim that cannot be read may be that node's.
+    /// A record that cannot be read may be that node's.
     fn is_sending(&self, node: &NodeName) -> bool {
         let says_so = || match self.count.primaries.all_published(self.count.deadline) {
             Ok(primaries) => primaries.iter().any(|it| it.primary == *node),
@@ -73,7 +73,7 @@ impl Questions for Inquiry<'_> {
         data_directory::major_version(self.count.instance)
     }
 
-    fn on_record(&self, durable: &Durable, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Failure> {
-        self.count.records.on_record_for(durable, timelines).map_err(Failure::of)
+    fn on_record(&self, records: &Records, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Failure> {
+        self.count.reader.on_record_for(records, timelines).map_err(Failure::of)
     }
 }

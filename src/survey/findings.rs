@@ -24,7 +24,7 @@ use crate::instance::files::entry;
 use crate::instance::server::connect;
 use crate::policy::clients::address;
 use crate::policy::condition::Reasons;
-use crate::policy::findings::facts::{Facts, HeldClients, UnfinishedChange};
+use crate::policy::findings::facts::{ClusterFacts, HeldClients, UnfinishedChange};
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Source};
@@ -35,7 +35,7 @@ use crate::sys::{Background, Deadline, concurrently};
 use crate::types::{HbaReport, NodeName};
 
 /// Completes an overview by the rest of the CIB. `program` is how pgbaton is called for this resource.
-pub fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
+pub fn from_cib(cib: &Cib, overview: Overview, program: String) -> ClusterFacts {
     let (definition, cluster) = (&overview.definition, &Cluster::new(&overview.definition.resource));
     let pending = cluster::pgbouncer::read(cluster, &cib.root);
     let held_clients = HeldClients {
@@ -47,7 +47,7 @@ pub fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
         has_marks: Marks::are_left(definition) || !probes::with_added_count(cib, &definition.resource).is_empty(),
     };
     let address_parts = cluster::address::of_primary(cib, definition);
-    Facts {
+    ClusterFacts {
         unfinished_change,
         configuration: configuration::read(cib, definition),
         addresses: address::ips(&address_parts),
@@ -61,7 +61,7 @@ pub fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
         way_back: cluster::upgrade::way_back(cluster, cib),
         is_held_for_upgrade: cluster::upgrade::is_held(cluster, cib),
         reason_kinds: cluster::reason_kinds::of_failures(cluster, Some(cib), &overview.status.failures),
-        ..Facts::of(overview, program)
+        ..ClusterFacts::of(overview, program)
     }
 }
 
@@ -71,7 +71,7 @@ pub fn for_status(
     definition: &Definition,
     program: String,
     deadline: Deadline,
-) -> Result<Facts, ClusterError> {
+) -> Result<ClusterFacts, ClusterError> {
     let share = |sixths: u32| deadline.at_most(deadline.remaining() * sixths / 6);
     let (of_agents, of_other_site) = (share(4), share(5));
     let of_attributes = || {
@@ -84,8 +84,14 @@ pub fn for_status(
     );
     let Reports { reasons, hba, next_starts, reachability } = reports;
     let (overview, replay_lags) = overview?;
-    let mut facts =
-        Facts { published, reasons, hba, next_starts, replay_lags, ..from_cib(&snapshot.cib, overview, program) };
+    let mut facts = ClusterFacts {
+        published,
+        reasons,
+        hba,
+        next_starts,
+        replay_lags,
+        ..from_cib(&snapshot.cib, overview, program)
+    };
     if let Some(view) = view {
         // The site's address has rules of its own.
         facts.configuration.addresses.retain(|address| Some(&address.id) != view.site.address.as_ref());
@@ -98,13 +104,13 @@ pub fn for_status(
     facts.paused_by_hand = super::pause::paused_by_hand(&facts.overview, share(3));
     let of_servers =
         || concurrently(|| access::silent_ports(&facts, deadline), || access::admission(&facts.overview, share(5)));
-    ((facts.silent_ports, facts.admission), facts.forewarnings) =
+    ((facts.silent_ports, facts.admission), facts.node_warnings) =
         concurrently(of_servers, || warnings::gather(&snapshot.cib, &facts.overview, deadline));
     Ok(facts)
 }
 
 /// A healthy cluster without a quorum device runs no program for this.
-fn add_this_machine(facts: &mut Facts, deadline: Deadline) {
+fn add_this_machine(facts: &mut ClusterFacts, deadline: Deadline) {
     let (overview, status) = (&facts.overview, &facts.overview.status);
     if overview.source == Source::File {
         return;
@@ -129,7 +135,7 @@ pub fn for_move(
     definition: &Definition,
     program: String,
     deadline: Deadline,
-) -> Result<Facts, ClusterError> {
+) -> Result<ClusterFacts, ClusterError> {
     let mut facts = for_status(snapshot, definition, program, deadline)?;
     let seen = Instant::now();
     let own_files = begin_examining_files(&facts.overview, deadline);
@@ -166,7 +172,7 @@ pub fn for_doctor(
     definition: &Definition,
     program: String,
     deadline: Deadline,
-) -> Result<Facts, ClusterError> {
+) -> Result<ClusterFacts, ClusterError> {
     let sooner = deadline.at_most(deadline.remaining() / 2);
     let mut facts = for_status(snapshot, definition, program, sooner)?;
     if let Some(sites) = &mut facts.sites {
@@ -176,10 +182,10 @@ pub fn for_doctor(
     let planned_move = planned_move::gather(&facts, None, deadline.at_most(deadline.remaining() / 3));
     let poolers = || pgbouncer::gather(snapshot, definition, deadline);
     let (poolers, ()) = concurrently(poolers, || doctor::add_setup(&mut facts, deadline));
-    Ok(Facts { poolers, planned_move, ..facts })
+    Ok(ClusterFacts { poolers, planned_move, ..facts })
 }
 
-/// What the agents have published beside [`Facts::published`].
+/// What the agents have published beside [`ClusterFacts::published`].
 #[derive(Default)]
 pub struct Reports {
     reasons: Reasons,
@@ -206,7 +212,7 @@ pub fn read_reports(source: Source, resource: &str, deadline: Deadline) -> Repor
     all
 }
 
-/// [`Facts::reachability`], for a command that has only an overview.
+/// [`ClusterFacts::reachability`], for a command that has only an overview.
 pub fn reachability(overview: &Overview, deadline: Deadline) -> Reachability {
     if overview.source != Source::Live {
         return Reachability::default();

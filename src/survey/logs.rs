@@ -132,7 +132,7 @@ impl Span {
         let data = instance.data_directory();
         let listed =
             self.user.as_ref().and_then(|user| read_as(&data.join("current_logfiles"), user, 8192, self.deadline).ok());
-        let listed = String::from_utf8_lossy(&listed.unwrap_or_default()).into_owned();
+        let listed = String::from_utf8_lossy_owned(listed.unwrap_or_default());
         let current =
             data.join(listed.lines().find_map(|line| line.split_once(' ')).map_or("log/x.log", |(_, path)| path));
         let ending = format!(".{}", current.extension().unwrap_or_default().to_string_lossy());

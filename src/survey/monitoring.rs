@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{forewarning, standby_health};
+use super::{own_warnings, standby_health};
 use crate::cluster::members;
 use crate::instance::files::data_directory;
 use crate::instance::listener::{Socket, instance_at};
@@ -13,7 +13,7 @@ use crate::instance::process::{processes, progress};
 use crate::instance::server::observe::{self, observe};
 use crate::instance::server::{connect, loaded, reads, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
-use crate::policy::clients::health::{Facts, Replication, Unfit, Wanted};
+use crate::policy::clients::health::{Replication, ServerFacts, Unfit, Wanted};
 use crate::policy::loaded_certificate::CertificateMemory;
 use crate::policy::standby::lag::ReplayLags;
 use crate::policy::warnings;
@@ -21,7 +21,7 @@ use crate::sys::{Deadline, in_time};
 use crate::types::{NodeName, Role, SharedSettings, State};
 
 /// Gathers what is wanted. It returns in time even if the server's disk hangs.
-pub fn health_facts(socket: Socket, wanted: Wanted, deadline: Deadline) -> Result<Facts, String> {
+pub fn health_facts(socket: Socket, wanted: Wanted, deadline: Deadline) -> Result<ServerFacts, String> {
     // After a login that runs out of time, finding out why takes a while.
     let steps = deadline.at_most(deadline.remaining() / 2);
     let facts = in_time(deadline, move || facts(&instance_at(&socket)?, &wanted, steps));
@@ -94,12 +94,12 @@ fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Sess
 }
 
 /// Quorum comes first, so that the role is as fresh as it can be.
-fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Facts, String> {
+fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<ServerFacts, String> {
     let quorum = wanted.quorum.then(|| has_quorum(deadline.remaining() / 2));
     let (role, session) = serving(instance, deadline)?;
     let session = || session.as_ref().map_err(String::clone);
     let is_standby = role == Role::Standby;
-    Ok(Facts {
+    Ok(ServerFacts {
         role,
         is_unmanaged: !is_standby && !marks::is_on(Mark::Promoted, instance),
         lag: is_standby.then(|| lag(instance, session()?, deadline)),
@@ -109,9 +109,9 @@ fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Fac
     })
 }
 
-fn has_quorum(patience: Duration) -> Result<bool, String> {
+fn has_quorum(time_limit: Duration) -> Result<bool, String> {
     let silent = |_| "Pacemaker does not answer here, or this user is not in haclient".to_owned();
-    members::has_quorum(Deadline::after(patience)).map_err(silent)
+    members::has_quorum(Deadline::after(time_limit)).map_err(silent)
 }
 
 /// By its `application_name`, a standby sees whether it streams from itself.
@@ -189,11 +189,11 @@ fn read_metrics(instance: &Instance, deadline: Deadline) -> (Readings, ReplayLag
 }
 
 /// What the monitor samples for its warnings, as far as it can be read in time.
-pub fn forewarnings(instance: Instance, deadline: Deadline) -> warnings::Readings {
+pub fn node_warnings(instance: Instance, deadline: Deadline) -> warnings::Readings {
     let steps = deadline.at_most(deadline.remaining() * 3 / 4);
     let read = move || {
         let session = observe(&instance, steps.at_most(steps.remaining() / 2)).session;
-        forewarning::read(&instance, session.as_ref(), &mut CertificateMemory::default(), steps).ok()
+        own_warnings::read(&instance, session.as_ref(), &mut CertificateMemory::default(), steps).ok()
     };
     in_time(deadline, read).flatten().unwrap_or_default()
 }

@@ -50,7 +50,7 @@ fn without_token(complaint: &str) -> String {
     complaint.split(", near token").next().unwrap_or(complaint).to_owned()
 }
 
-/// The same, with the certificates and the nodes that `pg_hba.conf` shuts out.
+/// Like `examine`, with the certificates and the nodes that `pg_hba.conf` shuts out.
 pub fn examine_all(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
     let found = examine(node, session, deadline)?;
     let shuts_out = hba::shut_out_nodes(node, deadline).unwrap_or_default();

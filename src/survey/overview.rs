@@ -7,7 +7,7 @@ use super::snapshot::{Snapshot, is_root};
 use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, reports, reserved, scheduler};
 use crate::instance::files::pidfile;
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL, addresses_of};
-use crate::instance::{Instance, portrait};
+use crate::instance::{Instance, server_status};
 use crate::policy::overview::definition::{Definition, RESTORED_ON};
 use crate::policy::overview::facts::{Overview, Published, Server, Source};
 use crate::policy::overview::pacemaker::Status;
@@ -27,7 +27,7 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
     gather_with_lags(snapshot, definition, deadline).map(|(overview, _)| overview)
 }
 
-/// The same, with what the primary says of its standbys' lag.
+/// Like `gather`, with what the primary says of its standbys' lag.
 pub fn gather_with_lags(
     snapshot: &Snapshot,
     definition: &Definition,
@@ -45,12 +45,12 @@ pub fn gather_with_lags(
     let deadline = deadline.at_most(deadline.remaining() * 2 / 3);
     let ((strays, held_back), answers) = concurrently(
         || (strays(&overview, &others, deadline), held_back(snapshot, &overview, deadline)),
-        || ask(&overview, &running, &portrait::statements(), deadline),
+        || ask(&overview, &running, &server_status::statements(), deadline),
     );
-    let lags = answers.iter().flat_map(|(_, answer)| answer).flat_map(|answer| portrait::replay_lags(answer).0);
+    let lags = answers.iter().flat_map(|(_, answer)| answer).flat_map(|answer| server_status::replay_lags(answer).0);
     let lags = ReplayLags(lags.collect());
-    let servers = read_portraits(answers);
-    let system = overview.durable.record.as_ref().map(|record| record.system);
+    let servers = read_statuses(answers);
+    let system = overview.records.record.as_ref().map(|record| record.system);
     let restoring = overview.definition.meta.get(RESTORED_ON).map(String::as_str);
     let strays = strays.into_iter().filter(|(node, answer)| match answer {
         // The server that shows a restore for inspection has been promoted, but takes no client from the network.
@@ -65,7 +65,7 @@ pub fn gather_with_lags(
 /// that gets the whole time.
 fn strays(overview: &Overview, members: &[&Member], deadline: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
     let brief = deadline.at_most(STRAY);
-    let answers = portraits(overview, members, brief);
+    let answers = statuses(overview, members, brief);
     if !brief.has_passed() || deadline.has_passed() {
         return answers;
     }
@@ -75,7 +75,7 @@ fn strays(overview: &Overview, members: &[&Member], deadline: Deadline) -> Vec<(
         .into_iter()
         .partition(|(node, answer)| answer.as_ref().is_err_and(|it| is_online(node) || it.kind() == Unproven));
     let present: Vec<_> = late.iter().filter_map(|(node, _)| member(node)).collect();
-    let again = portraits(overview, &present, deadline).into_iter().zip(late);
+    let again = statuses(overview, &present, deadline).into_iter().zip(late);
     answers.extend(again.map(|(second, first)| match &second.1 {
         Err(silence) if silence.kind() != Unproven => first,
         _ => second,
@@ -87,14 +87,14 @@ fn held_back(snapshot: &Snapshot, Overview { status, .. }: &Overview, deadline: 
     if status.has_unwatched() { scheduler::plan(&pause::all_managed(&snapshot.cib), &[], deadline).ok() } else { None }
 }
 
-fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
-    read_portraits(ask(overview, members, &portrait::statements(), limit))
+fn statuses(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
+    read_statuses(ask(overview, members, &server_status::statements(), limit))
 }
 
 /// A server that refuses this node's login, or whose name this node cannot resolve, may be perfectly well.
-fn read_portraits(answers: Vec<(NodeName, Result<Answer, Silence>)>) -> Vec<(NodeName, Result<Server, Silence>)> {
+fn read_statuses(answers: Vec<(NodeName, Result<Answer, Silence>)>) -> Vec<(NodeName, Result<Server, Silence>)> {
     let read = |answer| match answer {
-        Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".into())),
+        Ok(answer) => server_status::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".into())),
         Err(it @ Silence::NoAnswer(_)) if it.is_refusal() || it.kind() == SilenceKind::NotResolved => {
             Err(Silence::NotAsked(Complaint::new(it.kind(), format!("{}; see pgbaton doctor", it.why()))))
         }
@@ -103,12 +103,12 @@ fn read_portraits(answers: Vec<(NodeName, Result<Answer, Silence>)>) -> Vec<(Nod
     answers.into_iter().map(|(node, it)| (node, read(it))).collect()
 }
 
-/// The same without asking any server.
+/// Like `gather`, without asking any server.
 pub fn without_servers(from: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
     with_status(from, definition, scheduler::status(&from.cib, definition, deadline)?)
 }
 
-/// The same with Pacemaker's present status, for which no copy of the CIB is made.
+/// Like `without_servers`, with Pacemaker's present status, for which no copy of the CIB is made.
 pub fn from_pacemaker(from: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
     if from.source != Source::Live {
         return without_servers(from, definition, deadline);
@@ -123,7 +123,7 @@ fn with_status(from: &Snapshot, definition: &Definition, status: Status) -> Resu
         here: from.here.clone(),
         definition: definition.clone(),
         status,
-        durable: from.cib.durable(&Cluster::new(&definition.resource))?,
+        records: from.cib.records(&Cluster::new(&definition.resource))?,
         servers: Vec::new(),
         held_back: None,
     })
@@ -238,7 +238,7 @@ fn allowing_for_lookup(
 /// Reads it. Private attributes exist only in a running cluster.
 pub fn gather_published(snapshot: &Snapshot, resource: &str, deadline: Deadline) -> Published {
     let (cluster, cib) = (&Cluster::new(resource), &snapshot.cib);
-    let record = cib.durable(cluster).ok().and_then(|durable| durable.record);
+    let record = cib.records(cluster).ok().and_then(|records| records.record);
     let history = cib.property(&promotion_history::name(cluster)).and_then(|text| promotion_history::parse(&text).ok());
     let private = match snapshot.source {
         Source::Live => private_attributes(cluster, deadline).map_err(|error| error.to_string()),

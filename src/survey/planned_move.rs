@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use super::{databases, overview, unlogged};
 use crate::instance::other_site::Client;
 use crate::instance::peer::{Answer, SQL};
-use crate::instance::server::forewarning;
+use crate::instance::server::warnings;
 use crate::policy::doctor::facts::{Known, major};
-use crate::policy::findings::facts::{Facts, PlannedMove};
+use crate::policy::findings::facts::{ClusterFacts, PlannedMove};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::facts::Other;
@@ -34,11 +34,11 @@ const INDEXES: &str = "select collprovider as provider, min(indexrelid::regclass
 type Answers = Vec<(NodeName, Known<Answer>)>;
 
 /// `None` without a primary. `other` is the other site, if that is to take over.
-pub fn gather(facts: &Facts, other: Option<&Other>, deadline: Deadline) -> Option<PlannedMove> {
+pub fn gather(facts: &ClusterFacts, other: Option<&Other>, deadline: Deadline) -> Option<PlannedMove> {
     let overview = &facts.overview;
     let primary = overview.serving()?;
     let major = overview.server(&primary.name).map_or(0, |server| major(&server.version));
-    let locales = forewarning::collations_sql(major);
+    let locales = warnings::collations_sql(major);
     let locales = format!("select coalesce(json_agg(it), '[]') as locales from ({locales}) it");
     let of_standbys = [locales, LIBRARIES.to_owned()];
     let mut of_primary = of_standbys.to_vec();
@@ -97,13 +97,13 @@ fn logical_slots(answer: &Answer, major: u32) -> Known<Vec<String>> {
 }
 
 /// The first answer is the primary's. For a server that runs no SQL for this node, its agent's report counts.
-fn collations(facts: &Facts, answers: &Answers, deadline: Deadline) -> Known<BTreeMap<NodeName, Collations>> {
+fn collations(facts: &ClusterFacts, answers: &Answers, deadline: Deadline) -> Known<BTreeMap<NodeName, Collations>> {
     let mut all = BTreeMap::new();
     for (node, answer) in answers {
-        let versions = match (answer.as_ref().ok().and_then(locales), &facts.forewarnings.unread) {
+        let versions = match (answer.as_ref().ok().and_then(locales), &facts.node_warnings.unread) {
             (Some(versions), _) => versions,
             (None, Some(why)) if all.is_empty() => return Err(why.clone()),
-            (None, _) => facts.forewarnings.reports.get(node).map(|it| it.collations.clone()).unwrap_or_default(),
+            (None, _) => facts.node_warnings.reports.get(node).map(|it| it.collations.clone()).unwrap_or_default(),
         };
         all.insert(node.clone(), versions);
     }

@@ -6,7 +6,7 @@ use super::node::{Fact, Node, Unknown};
 use crate::cluster::{Cluster, ClusterError, ballots, heartbeats, members, reserved, safety_records, scores};
 use crate::policy::election::ballots::{Ballots, Reported, as_final_position, ballot_of, last_primary_covers_absent};
 use crate::policy::election::candidacy::{OnRecord, disqualified_itself, reinstates_itself};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::scores::Scores;
 use crate::sys::{Deadline, concurrently};
 use crate::types::{Failure, NodeName, Position, Timeline};
@@ -16,12 +16,12 @@ pub const STEP: Duration = Duration::from_secs(1);
 
 /// Reads ballots and what is on record.
 #[derive(Debug)]
-pub struct Records<'a> {
+pub struct RecordReader<'a> {
     cluster: &'a Cluster,
     deadline: Deadline,
 }
 
-impl<'a> Records<'a> {
+impl<'a> RecordReader<'a> {
     /// For this node.
     pub fn new(node: &'a Node) -> Self {
         Self { cluster: &node.cluster, deadline: node.deadline }
@@ -31,10 +31,10 @@ impl<'a> Records<'a> {
     /// primary's.
     pub fn on_record_for(
         &self,
-        durable: &Durable,
+        records: &Records,
         mut timelines: impl Iterator<Item = Timeline>,
     ) -> Result<OnRecord, ClusterError> {
-        let mut on_record = durable.on_record();
+        let mut on_record = records.on_record();
         let last = on_record.last.as_ref().map(|(_, timeline)| *timeline);
         if timelines.any(|timeline| Some(timeline) < last) {
             on_record.witnessed = reserved::by_node(self.cluster, self.deadline)?;
@@ -50,7 +50,7 @@ impl<'a> Records<'a> {
     pub fn may_reinstate_itself(
         &self,
         own: &NodeName,
-        durable: &Durable,
+        records: &Records,
         on_record: &OnRecord,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
@@ -60,7 +60,7 @@ impl<'a> Records<'a> {
         let mut standbys = members::standbys(self.cluster, deadline)?;
         let here = heartbeats::started_nodes(self.cluster, deadline)?;
         standbys.retain(|node| here.contains(node));
-        Ok(reinstates_itself(own, &durable.nodes, &standbys, on_record))
+        Ok(reinstates_itself(own, &records.nodes, &standbys, on_record))
     }
 
     /// Whether the last primary has reported, or may still report, a position that covers the absent standbys.
@@ -68,12 +68,12 @@ impl<'a> Records<'a> {
         &self,
         own: (&NodeName, Option<Position>),
         among: &[NodeName],
-        durable: &Durable,
+        records: &Records,
     ) -> Result<bool, Failure> {
-        if durable.record.is_none() {
+        if records.record.is_none() {
             return Ok(false);
         }
-        Ok(last_primary_covers_absent(own, among, &self.ballots()?, durable))
+        Ok(last_primary_covers_absent(own, among, &self.ballots()?, records))
     }
 
     /// What every node has published for an election.
@@ -87,21 +87,21 @@ impl<'a> Records<'a> {
     }
 
     /// What is on record, for a decision that cannot do without it.
-    pub fn required_durable(&self) -> Result<Durable, Failure> {
+    pub fn required_records(&self) -> Result<Records, Failure> {
         safety_records::read(self.cluster, self.deadline).map_err(Failure::of)
     }
 
     /// Runs `work` while another thread reads what is on record.
-    pub fn while_reading_durable<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Durable, Failure>) {
-        let (durable, done) = concurrently(|| self.required_durable(), work);
-        (done, durable)
+    pub fn while_reading_records<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Records, Failure>) {
+        let (records, done) = concurrently(|| self.required_records(), work);
+        (done, records)
     }
 
     /// This node's published position and what is on record, read concurrently.
-    pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Fact<Durable>) {
-        let read = || self.durable_within(STEP);
-        let (durable, reported) = concurrently(read, || self.reported(own));
-        (reported, durable)
+    pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Fact<Records>) {
+        let read = || self.records_within(STEP);
+        let (records, reported) = concurrently(read, || self.reported(own));
+        (reported, records)
     }
 
     /// The position that this node has published since the last promotion.
@@ -113,12 +113,12 @@ impl<'a> Records<'a> {
     }
 
     /// What is on record.
-    pub fn durable(&self) -> Fact<Durable> {
-        self.durable_within(Duration::from_secs(5))
+    pub fn records(&self) -> Fact<Records> {
+        self.records_within(Duration::from_secs(5))
     }
 
-    fn durable_within(&self, time: Duration) -> Fact<Durable> {
-        let durable = safety_records::read(self.cluster, self.deadline.at_most(time));
-        durable.map_err(|e| Unknown(format!("cannot read what is on record in the cluster configuration: {e}")))
+    fn records_within(&self, time: Duration) -> Fact<Records> {
+        let records = safety_records::read(self.cluster, self.deadline.at_most(time));
+        records.map_err(|e| Unknown(format!("cannot read what is on record in the cluster configuration: {e}")))
     }
 }

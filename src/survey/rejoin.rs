@@ -10,7 +10,7 @@ use crate::instance::other_site::Client;
 use crate::instance::rejoin::{Found, marker};
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session, position};
-use crate::policy::rejoin::attempt::{Attempted, Facts, Progress, is_futile, may_be_behind};
+use crate::policy::rejoin::attempt::{AttemptFacts, Attempted, Progress, is_futile, may_be_behind};
 use crate::policy::rejoin::plan::{Plan, Work};
 use crate::policy::rejoin::standing::{OwnWal, Reference, Standing, Trouble, diagnose, standing, too_far_behind};
 use crate::policy::site::facts::StandbySite;
@@ -41,7 +41,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// The same at a standby site: see [`Primaries::at`].
+    /// The comparison at a standby site: see [`Primaries::at`].
     pub fn at(self, site: Option<&'a StandbySite>) -> Self {
         Self { primaries: self.primaries.at(site), site, ..self }
     }
@@ -67,21 +67,21 @@ impl<'a> Comparison<'a> {
     }
 
     /// The facts for deciding on another attempt to rewind or clone.
-    pub fn attempt_facts(&self, plan: &Plan, primary: Option<&Record>) -> Result<Facts, Failure> {
+    pub fn attempt_facts(&self, plan: &Plan, primary: Option<&Record>) -> Result<AttemptFacts, Failure> {
         // What an administrator has asked for is finished whatever the parameter says.
         let rejoin = if plan.work.is_requested() { Rejoin::Clone } else { self.node.parameters.rejoin()? };
         Ok(self.facts_if(plan, primary, rejoin))
     }
 
-    /// The same as if the parameter `rejoin` had this value.
-    pub fn facts_if(&self, plan: &Plan, primary: Option<&Record>, rejoin: Rejoin) -> Facts {
+    /// Like `attempt_facts`, as if the parameter `rejoin` had this value.
+    pub fn facts_if(&self, plan: &Plan, primary: Option<&Record>, rejoin: Rejoin) -> AttemptFacts {
         let progress = match marker::find(plan, self.instance.data_directory()) {
             Found::Same => Progress::of(&plan.work),
             Found::Nothing => Progress::Missing,
             Found::Another => Progress::Replaced,
         };
         let system = || control::read(self.instance, self.deadline).ok().map(|control| control.system);
-        Facts::of(plan, progress, primary, rejoin, system)
+        AttemptFacts::of(plan, progress, primary, rejoin, system)
     }
 
     /// What still keeps this instance from following after an attempt. Its own files alone do not show that it is too

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::overview;
-use crate::instance::portrait;
+use crate::instance::server_status;
 use crate::policy::lifecycle::progress::time_left;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
@@ -27,7 +27,7 @@ pub(super) fn estimate(overview: &Overview, seen: Instant, deadline: Deadline) -
         return times;
     }
     std::thread::sleep(SAMPLE.saturating_sub(seen.elapsed()).min(deadline.remaining() / 2));
-    for (node, answer) in overview::ask(overview, &measured, &[portrait::REPLAYED.to_owned()], deadline) {
+    for (node, answer) in overview::ask(overview, &measured, &[server_status::REPLAYED.to_owned()], deadline) {
         let before = overview.server(&node).and_then(|server| server.replayed);
         let now = answer.ok().and_then(|answer| answer.get::<Lsn>("replayed"));
         let done = now.zip(before).map_or(0, |(now, before)| now.bytes_beyond(before));

@@ -15,7 +15,7 @@ use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, Failure, Role, State};
 
 /// How long to wait for a transient state to pass. Notifications queue behind a monitor.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// The state of a server that has not failed.
 pub enum Observed {
@@ -30,7 +30,7 @@ pub enum Observed {
 /// Observes the server, and gives a transient state a moment to pass.
 pub fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed, Failure> {
     let instance = &node.instance;
-    let patience = node.deadline.at_most(PATIENCE);
+    let time_limit = node.deadline.at_most(TIME_LIMIT);
     let mut pace = Pace::up_to(Duration::from_millis(100));
     let mut recovery = None;
     loop {
@@ -52,7 +52,7 @@ pub fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed, Failur
             let watch = recovery.get_or_insert_with(|| progress::watch_recovery(instance));
             signal_file::has_standby_signal(instance) && recovery_makes_progress(instance, watch)
         };
-        if is_being_rebuilt || !pace.step(patience) {
+        if is_being_rebuilt || !pace.step(time_limit) {
             return recovery.filter(|_| is_recovering).map(Observed::Recovering).ok_or(failure);
         }
     }

@@ -16,7 +16,7 @@ use crate::instance::peer::{PHYSICAL, SQL};
 use crate::instance::{Instance, checkup};
 use crate::policy::change::hba::for_clients_only_in;
 use crate::policy::doctor::facts::Sites;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::Member;
@@ -35,7 +35,7 @@ pub struct Reading {
     cib: Cib,
     pub definition: Definition,
     pub site: Site,
-    pub durable: Durable,
+    pub records: Records,
 }
 
 /// Reads the ticket and the records.
@@ -43,8 +43,8 @@ pub fn read(node: &Node) -> Fact<Reading> {
     let cib = Cib::query(node.deadline).map_err(unknown)?;
     let definition = cib.definition(node.cluster.resource());
     let definition = definition.ok_or_else(|| unknown(ClusterError::Output("cibadmin --query")))?;
-    let (site, durable) = (site::read(&cib, &definition), cib.durable(&node.cluster).map_err(unknown)?);
-    Ok(Reading { cib, definition, site, durable })
+    let (site, records) = (site::read(&cib, &definition), cib.records(&node.cluster).map_err(unknown)?);
+    Ok(Reading { cib, definition, site, records })
 }
 
 fn unknown(error: ClusterError) -> Unknown {
@@ -53,7 +53,7 @@ fn unknown(error: ClusterError) -> Unknown {
 
 /// What an action needs to know at a standby site; `None` if this is none.
 pub fn standby_site(node: &Node) -> Fact<Option<StandbySite>> {
-    let Reading { cib, definition, site, durable } = read(node)?;
+    let Reading { cib, definition, site, records } = read(node)?;
     if !site.lacks_ticket() {
         return Ok(None);
     }
@@ -61,8 +61,8 @@ pub fn standby_site(node: &Node) -> Fact<Option<StandbySite>> {
     if !site.is_standby(&status) {
         return Ok(None);
     }
-    let newer = durable.unreadable.first().map(|(entry, why)| format!("{entry} {why}"));
-    if let Some(why) = complaint(&node.parameters, &durable.nodes).or(newer) {
+    let newer = records.unreadable.first().map(|(entry, why)| format!("{entry} {why}"));
+    if let Some(why) = complaint(&node.parameters, &records.nodes).or(newer) {
         return Err(Unknown(format!("not following the other site: {why}")));
     }
     // Only a node with a database can tell whether what answers is the right one.
@@ -70,20 +70,20 @@ pub fn standby_site(node: &Node) -> Fact<Option<StandbySite>> {
         let is_own = Some(&it.name) == node.cluster.given_name();
         it.doing.is_some() || it.score.is_some_and(Score::allows_promotion) || (is_own && it.role.is_none())
     };
-    if durable.record.is_none()
+    if records.record.is_none()
         && data_directory::missing(&node.instance).is_some()
         && status.members.iter().any(may_have_one)
     {
         return Err(Unknown("not following the other site yet: another node here may have the database".to_owned()));
     }
     let leader = site.leader(&status).and_then(|name| status.member(name.as_str()));
-    let other = judged(&node.instance, &durable, node.deadline.at_most(ANSWER)).map_err(String::from);
-    Ok(Some(StandbySite { leader: leader.map(|it| (it.name.clone(), it.address.clone())), durable, other }))
+    let other = judged(&node.instance, &records, node.deadline.at_most(ANSWER)).map_err(String::from);
+    Ok(Some(StandbySite { leader: leader.map(|it| (it.name.clone(), it.address.clone())), records, other }))
 }
 
 /// Asks the other site, and judges it. This node's files add what a record that was erased no longer says.
-fn judged(instance: &Instance, durable: &Durable, deadline: Deadline) -> Result<Judged, Complaint> {
-    let recorded = Known::of(durable);
+fn judged(instance: &Instance, records: &Records, deadline: Deadline) -> Result<Judged, Complaint> {
+    let recorded = Known::of(records);
     let system = recorded.system.or_else(|| Some(control::read(instance, deadline).ok()?.system));
     let own = promise::own_timeline(instance).filter(|_| system.is_some());
     let known = Known { system, announced: recorded.announced.max(own), ..recorded };
@@ -96,12 +96,12 @@ fn judged(instance: &Instance, durable: &Durable, deadline: Deadline) -> Result<
 }
 
 /// The server of the other site that is seen to take writes on this database.
-pub fn second_writer(node: &Node, durable: &Durable, patience: Duration) -> Fact<Option<Other>> {
+pub fn second_writer(node: &Node, records: &Records, time_limit: Duration) -> Fact<Option<Other>> {
     let client = Client::new(&node.instance, node.deadline.at_most(ONE_LOOK));
     let answers =
-        client.map_err(Complaint::from).and_then(|client| client.identify_all(node.deadline.at_most(patience)));
+        client.map_err(Complaint::from).and_then(|client| client.identify_all(node.deadline.at_most(time_limit)));
     let answers = answers.map_err(|why| Unknown(format!("the other site does not answer: {why}")))?;
-    Ok(answers.into_iter().find(|other| is_second_writer(&Known::of(durable), &other.server)))
+    Ok(answers.into_iter().find(|other| is_second_writer(&Known::of(records), &other.server)))
 }
 
 /// The system identifier and the major version of the server that answers for the other site.
@@ -122,8 +122,8 @@ pub fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) ->
         Source::Live => site::read_heard(&cluster, deadline).unwrap_or_default(),
         Source::Disk | Source::File => BTreeMap::new(),
     };
-    let durable = snapshot.cib.durable(&cluster).unwrap_or_default();
-    let ask = move || judged(&overview::instance(source, &owned)?, &durable, deadline).map_err(Silence::from);
+    let records = snapshot.cib.records(&cluster).unwrap_or_default();
+    let ask = move || judged(&overview::instance(source, &owned)?, &records, deadline).map_err(Silence::from);
     let stuck = || Err(Complaint::slow_files().into());
     Some(View {
         site: site::read(&snapshot.cib, definition),

@@ -11,7 +11,7 @@ use crate::instance::server::replay::{self, Startup};
 use crate::instance::wal::{history_files, timelines};
 use crate::instance::{Following, Instance, Session};
 use crate::policy::lifecycle::progress::STALLED;
-use crate::policy::standby::standby_health::{Course, Facts, Hold, Progress, judge};
+use crate::policy::standby::standby_health::{HealthFacts, Hold, Progress, TimelineRelation, judge};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{History, Position};
 
@@ -33,17 +33,17 @@ pub fn newer_history(instance: &Instance, at: Position) -> Option<History> {
 /// Whether the standby is stalled, by one look or by its last monitor, for those who may not ask the cluster.
 pub fn is_stalled(instance: &Instance, following: &Following) -> bool {
     let hold = following.paused.then_some(Hold::Pause);
-    judge(Facts { course: course_by_files(instance, following), hold, idle: None }).is_stalled()
+    judge(HealthFacts { relation: relation_by_files(instance, following), hold, idle: None }).is_stalled()
         || marks::is_on(Mark::Stalled, instance)
 }
 
 /// A timeline that forked off earlier proves nothing: an archive may hold the history of any server that was ever
 /// promoted.
-fn course_by_files(instance: &Instance, following: &Following) -> Course {
-    let Some(at) = position(following) else { return Course::Same };
+fn relation_by_files(instance: &Instance, following: &Following) -> TimelineRelation {
+    let Some(at) = position(following) else { return TimelineRelation::Same };
     match newer_history(instance, at) {
-        Some(history) if history.timeline_at(at.end) == at.timeline => Course::of(at, &history),
-        _ => Course::Same,
+        Some(history) if history.timeline_at(at.end) == at.timeline => TimelineRelation::of(at, &history),
+        _ => TimelineRelation::Same,
     }
 }
 

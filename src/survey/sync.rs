@@ -19,8 +19,8 @@ use crate::types::{NodeName, SystemId};
 
 /// The record, the nodes and their attributes.
 pub fn known(node: &Node, deadline: Deadline) -> Fact<Known> {
-    let durable = safety_records::read(&node.cluster, deadline);
-    durable.map(|durable| Known::of(&durable)).map_err(|e| Unknown(format!("cannot read the record: {e}")))
+    let records = safety_records::read(&node.cluster, deadline);
+    records.map(|records| Known::of(&records)).map_err(|e| Unknown(format!("cannot read the record: {e}")))
 }
 
 /// Who is online, lost and running.

@@ -7,8 +7,8 @@ use crate::cluster::{Cluster, reserved, safety_records};
 use crate::instance::Instance;
 use crate::instance::files::{control, promise};
 use crate::instance::wal::timelines;
-use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::goes_on;
+use crate::policy::election::records::Records;
 use crate::sys::Deadline;
 use crate::types::{History, Timeline};
 
@@ -38,19 +38,19 @@ impl<'a> Timelines<'a> {
 
     /// Whether an administrator ran the last primary's database while the cluster was stopped.
     pub fn continues_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
-        let (Ok(durable), Ok(own)) =
+        let (Ok(records), Ok(own)) =
             (safety_records::read(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
         else {
             return false;
         };
-        self.is_of_last_primary(&own, &durable)
+        self.is_of_last_primary(&own, &records)
     }
 
     /// Whether this node is the last primary and `history` continues from where the cluster stopped. On another node
     /// such a timeline may be just a trial.
-    pub fn is_of_last_primary(&self, history: &History, durable: &Durable) -> bool {
-        let Some(record) = &durable.record else { return false };
-        let left: Vec<_> = durable.final_positions.iter().map(|(_, left, _)| *left).collect();
+    pub fn is_of_last_primary(&self, history: &History, records: &Records) -> bool {
+        let Some(record) = &records.record else { return false };
+        let left: Vec<_> = records.final_positions.iter().map(|(_, left, _)| *left).collect();
         goes_on(history, &record.history, &left) && self.node.name().is_ok_and(|own| own == record.primary)
     }
 
@@ -70,8 +70,8 @@ impl<'a> Timelines<'a> {
 
     /// Whether the agent reserved this timeline for a promotion, according to this node's file, to what is on record,
     /// or to the reservations on the nodes that are present.
-    pub fn is_promised(&self, timeline: Timeline, durable: &Durable) -> Fact<bool> {
-        if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
+    pub fn is_promised(&self, timeline: Timeline, records: &Records) -> Fact<bool> {
+        if promise::promised_timeline(self.instance).max(records.announced) >= Some(timeline) {
             return Ok(true);
         }
         let reserved = reserved::by_node(self.cluster, self.deadline.at_most(QUESTIONS));

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use super::overview;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, reports};
-use crate::instance::server::forewarning::{SLOT_USE, slot};
+use crate::instance::server::warnings::{SLOT_USE, slot};
 use crate::policy::overview::facts::{Overview, Source};
-use crate::policy::warnings::{Forewarnings, SlotUse};
+use crate::policy::warnings::{NodeWarnings, SlotUse};
 use crate::sys::{Deadline, concurrently};
 use crate::types::NodeName;
 
-pub fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> Forewarnings {
+pub fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> NodeWarnings {
     if overview.source != Source::Live {
-        return Forewarnings::default();
+        return NodeWarnings::default();
     }
     let cluster = &Cluster::new(&overview.definition.resource);
     let (reports, slots_of_primary) =
@@ -23,7 +23,7 @@ pub fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> Forewarning
         kept.insert(node, directories.iter().flatten().filter_map(|it| it.bytes).fold(0, u64::saturating_add));
     }
     let unread = reports.as_ref().err().map(ToString::to_string);
-    Forewarnings { reports: reports.unwrap_or_default(), unread, slots_of_primary, kept }
+    NodeWarnings { reports: reports.unwrap_or_default(), unread, slots_of_primary, kept }
 }
 
 /// `node prepare`, `node add` and `create` make and drop slots there, and `status` must show that at once.

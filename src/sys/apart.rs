@@ -23,7 +23,7 @@ const ENDS: Duration = Duration::from_millis(100);
 
 /// Runs `work` in a child and returns the exit code that it reports. If forking is not possible, the work is done in
 /// this process.
-pub fn apart(patience: Duration, work: impl FnOnce() -> i32) -> Result<i32, String> {
+pub fn apart(time_limit: Duration, work: impl FnOnce() -> i32) -> Result<i32, String> {
     let (agent, Ok((here, there))) = (getpid(), UnixStream::pair()) else { return Ok(work()) };
     if !is_single_threaded() {
         return Ok(work());
@@ -36,7 +36,7 @@ pub fn apart(patience: Duration, work: impl FnOnce() -> i32) -> Result<i32, Stri
         }
         Ok(ForkResult::Parent { child }) => {
             drop(there);
-            answer_of(child, here, patience)
+            answer_of(child, here, time_limit)
         }
         Err(_) => Ok(work()),
     }
@@ -85,15 +85,15 @@ fn leave_terminal() {
     }
 }
 
-fn answer_of(child: Pid, mut here: UnixStream, patience: Duration) -> Result<i32, String> {
+fn answer_of(child: Pid, mut here: UnixStream, time_limit: Duration) -> Result<i32, String> {
     let mut code = [0; 4];
-    let reported = here.set_read_timeout(Some(patience)).and_then(|()| here.read_exact(&mut code));
+    let reported = here.set_read_timeout(Some(time_limit)).and_then(|()| here.read_exact(&mut code));
     match reported {
         Ok(()) => {
             reap(child, ENDS);
             Ok(i32::from_le_bytes(code))
         }
-        Err(error) if error.kind() == ErrorKind::UnexpectedEof => match reap(child, patience) {
+        Err(error) if error.kind() == ErrorKind::UnexpectedEof => match reap(child, time_limit) {
             Some(WaitStatus::Exited(_, code)) => Ok(code),
             Some(WaitStatus::Signaled(_, signal, _)) => {
                 Err(format!("the agent was terminated by {signal} during the action"))
@@ -103,7 +103,7 @@ fn answer_of(child: Pid, mut here: UnixStream, patience: Duration) -> Result<i32
         Err(_) => {
             // It is not reaped yet, so its id cannot have been reused.
             let _ = kill(child, Signal::SIGKILL);
-            let s = patience.as_secs();
+            let s = time_limit.as_secs();
             Err(format!(
                 "the agent hangs and was killed after {s} s; check that the disk of the data directory responds"
             ))

@@ -42,7 +42,7 @@ fn served_in(mounts: &str, directory: &Path) -> Vec<PathBuf> {
 }
 
 fn own_mounts() -> String {
-    String::from_utf8_lossy(&fs::read("/proc/self/mountinfo").unwrap_or_default()).into_owned()
+    String::from_utf8_lossy_owned(fs::read("/proc/self/mountinfo").unwrap_or_default())
 }
 
 /// The fifth field of each line.

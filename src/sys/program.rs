@@ -167,7 +167,8 @@ impl Program {
         self.watched(self.command().stdout(Stdio::piped()).stderr(Stdio::piped()), collect)
     }
 
-    /// The same, for a program that reads its standard input. That ends when the stream is dropped, or this process ends.
+    /// Like `spawn`, for a program that reads its standard input. That ends when the stream is dropped, or this process
+    /// ends.
     pub fn spawn_with_input(&self) -> Result<(Running, UnixStream), ProgramError> {
         let (ours, its) = UnixStream::pair().map_err(|cause| self.not_started(cause))?;
         let mut command = self.command();
@@ -340,7 +341,7 @@ fn ending(output: &Output, has_script: bool) -> String {
 /// Reads both pipes to their end, then reaps the child.
 fn collect(child: Child) -> io::Result<Output> {
     let std::process::Output { status, stdout, stderr } = child.wait_with_output()?;
-    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    let [stdout, stderr] = [stdout, stderr].map(String::from_utf8_lossy_owned);
     Ok(Output { status, stdout, stderr })
 }
 

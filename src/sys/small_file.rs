@@ -15,7 +15,7 @@ const PAGE: usize = 4096;
 pub fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
     let mut bytes = Vec::with_capacity(PAGE);
     File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8(bytes).unwrap_or_else(|invalid| String::from_utf8_lossy(invalid.as_bytes()).into_owned()))
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 /// Device, inode, length and time of modification.

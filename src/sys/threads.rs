@@ -69,9 +69,9 @@ mod tests {
     #[test]
     fn each_can_wait_for_the_other() {
         let ((to_beside, at_beside), (to_here, at_here)) = (channel(), channel());
-        let patience = Duration::from_secs(60);
-        let beside = move || to_here.send(1).ok().and_then(|()| at_beside.recv_timeout(patience).ok());
-        let here = || to_beside.send(2).ok().and_then(|()| at_here.recv_timeout(patience).ok());
+        let time_limit = Duration::from_secs(60);
+        let beside = move || to_here.send(1).ok().and_then(|()| at_beside.recv_timeout(time_limit).ok());
+        let here = || to_beside.send(2).ok().and_then(|()| at_here.recv_timeout(time_limit).ok());
         assert_eq!(concurrently(beside, here), (Some(2), Some(1)));
     }
 }

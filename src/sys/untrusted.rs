@@ -27,7 +27,7 @@ pub fn read_untrusted(path: &Path, user: &Owner, limit: u64, deadline: Deadline)
     })
 }
 
-/// The same, with that user's rights in any case.
+/// Like `read_untrusted`, with that user's rights in any case.
 pub fn read_as(path: &Path, user: &Owner, limit: u64, deadline: Deadline) -> io::Result<Vec<u8>> {
     as_user(path, user, deadline, move |path| read_regular(path, limit))
 }

@@ -49,7 +49,7 @@ pub use shared_hba::{HbaReport, SharedHba};
 pub use shared_settings::SharedSettings;
 pub use slot::{Hold, Members, Slot, SlotName};
 pub use state::{ControlState, PostmasterStatus, Role, SenderState, State};
-pub use sync::{Claim, Nodes, Rank, Recorded, StandbyNames, listed};
+pub use sync::{Nodes, Rank, Recorded, StandbyNames, SyncRecord, listed};
 pub use text::{PSQL_OPTIONS, as_user, from_hex, is_false, joined};
 pub use text::{excerpt, for_shell, for_xml, is_true, parse_size, parse_span, quoted, size, span, stable_hash};
 pub use transfer::Transfer;

@@ -25,7 +25,7 @@ pub enum Stored {
     /// The timeline that a promotion was about to create.
     Announced,
     /// The record of synchronous commits.
-    Claim,
+    SyncRecord,
     /// The final position of this node.
     FinalPosition(NodeName),
     /// The ballot of this node.
@@ -37,7 +37,7 @@ impl fmt::Display for Stored {
         match self {
             Stored::Record => f.write_str("the record of the last primary"),
             Stored::Announced => f.write_str("the announced timeline"),
-            Stored::Claim => f.write_str("the record of synchronous commits"),
+            Stored::SyncRecord => f.write_str("the record of synchronous commits"),
             Stored::FinalPosition(node) => write!(f, "the final position of {node}"),
             Stored::Ballot(node) => write!(f, "the ballot of {node}"),
         }

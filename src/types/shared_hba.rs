@@ -58,7 +58,7 @@ impl SharedHba {
         self.0.iter().map(|line| cut(line).unwrap_or_else(|| line.clone())).collect()
     }
 
-    /// The same for files that admit the same clients. Each node may have its own lines that keep it from streaming from
+    /// A number that is equal for files that admit the same clients. Each node may have its own lines that keep it from streaming from
     /// itself.
     pub fn fingerprint(&self) -> u64 {
         let is_own =

@@ -107,7 +107,7 @@ impl SharedSettings {
         !self.0.get("synchronous_commit").is_none_or(is_safe)
     }
 
-    /// The same for equal settings, however they were written.
+    /// A number that is equal for equal settings, however they were written.
     pub fn digest(&self) -> u64 {
         stable_hash(&self.to_string())
     }

@@ -14,20 +14,20 @@ use super::node::NodeName;
 /// A set of nodes.
 pub type Nodes = BTreeSet<NodeName>;
 
-/// The claim that every acknowledged commit is on at least `copies` of `nodes`. It names no primary, so it stays true
+/// The record of synchronous commits: every acknowledged commit is on at least `copies` of `nodes`. It names no primary, so it stays true
 /// across a failover, and nothing has to be written during an outage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Claim {
+pub struct SyncRecord {
     /// The number of copies, the primary's included.
     pub copies: usize,
     /// The nodes that may hold them.
     pub nodes: Nodes,
 }
 
-impl Claim {
-    /// The claim of a primary that acknowledges commits by itself. It is true under any setting.
+impl SyncRecord {
+    /// The record of a primary that acknowledges commits by itself. It is true under any setting.
     pub fn alone(primary: &NodeName) -> Self {
-        Claim { copies: 1, nodes: Nodes::from([primary.clone()]) }
+        SyncRecord { copies: 1, nodes: Nodes::from([primary.clone()]) }
     }
 
     /// Whether it claims at least one copy, and no more than it has nodes.
@@ -36,7 +36,7 @@ impl Claim {
     }
 }
 
-impl fmt::Display for Claim {
+impl fmt::Display for SyncRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {}", self.copies, listed(&self.nodes, ", "))
     }
@@ -48,17 +48,18 @@ pub enum Recorded {
     /// Nothing.
     #[default]
     Absent,
-    /// A claim about the commits of this database.
-    Claim(SystemId, Claim),
+    /// A record about the commits of this database.
+    #[serde(rename = "Claim")]
+    Present(SystemId, SyncRecord),
     /// A text that is damaged or in a newer format; this is an excerpt of it.
     Unreadable(String),
 }
 
 impl Recorded {
-    /// The claim, whichever database it is about.
-    pub fn claim(&self) -> Option<&Claim> {
+    /// The record, whichever database it is about.
+    pub fn sync_record(&self) -> Option<&SyncRecord> {
         match self {
-            Recorded::Claim(_, claim) => Some(claim),
+            Recorded::Present(_, sync_record) => Some(sync_record),
             Recorded::Absent | Recorded::Unreadable(_) => None,
         }
     }
@@ -66,8 +67,8 @@ impl Recorded {
     /// The record as it binds a database. One about another database does not; in doubt it does.
     pub fn for_system(&self, own: impl FnOnce() -> Option<SystemId>) -> Recorded {
         match self {
-            Recorded::Claim(system, _) if own().is_some_and(|own| own != *system) => Recorded::Absent,
-            Recorded::Absent | Recorded::Claim(..) | Recorded::Unreadable(_) => self.clone(),
+            Recorded::Present(system, _) if own().is_some_and(|own| own != *system) => Recorded::Absent,
+            Recorded::Absent | Recorded::Present(..) | Recorded::Unreadable(_) => self.clone(),
         }
     }
 }

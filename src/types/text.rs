@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(["1536k", " 1536 KiB ", "1.5MB", "1572864B"].map(parse_size), [Some(1536 << 10); 4]);
         assert_eq!(["1.000", "1,5MB", "1.2.3MB", "MB", ".MB", "-1"].map(parse_size), [None; 6]);
         let spans = ["90MIN", " 90 minutes", "1h30m", "1 h 30 min", "PT1H30M"].map(parse_span);
-        assert_eq!(spans, [Some(Duration::from_secs(5400)); 5]);
+        assert_eq!(spans, [Some(Duration::from_mins(90)); 5]);
         assert_eq!(["1h30", "1 30s", "1:30", "1 month"].map(parse_span), [None; 4]);
     }
 

@@ -5,16 +5,16 @@ use std::convert::Infallible;
 use pgbaton::internals::policy::election::ballots::vote_of;
 use pgbaton::internals::policy::election::candidacy::{Disqualification, OnRecord};
 use pgbaton::internals::policy::election::count::{Questions, Round, verdict};
-use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::records::Records;
 use pgbaton::internals::policy::election::rules::Verdict;
 use pgbaton::internals::types::{Ballot, NodeName, SystemId, Timeline, Vote};
 
 /// Whether the candidate, which is one of the voters, is promoted with the WAL that it has.
-pub(crate) fn elects(candidate: &NodeName, votes: Vec<(NodeName, Vote)>, records: &Durable, system: SystemId) -> bool {
+pub(crate) fn elects(candidate: &NodeName, votes: Vec<(NodeName, Vote)>, records: &Records, system: SystemId) -> bool {
     let among: Vec<_> = votes.iter().map(|(node, _)| node.clone()).collect();
     let ballots = votes.into_iter().map(|(node, vote)| (node, Ballot::Vote(Vec::new(), vote))).collect();
     let vote = &vote_of(candidate, &ballots);
-    let round = Round { candidate, vote, among: &among, ballots: &ballots, durable: records, insists: false };
+    let round = Round { candidate, vote, among: &among, ballots: &ballots, records, insists: false };
     matches!(verdict(round, &Answers(system)), Ok(Verdict::Promote(_)))
 }
 
@@ -45,7 +45,7 @@ impl Questions for Answers {
         None
     }
 
-    fn on_record(&self, records: &Durable, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, Infallible> {
+    fn on_record(&self, records: &Records, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, Infallible> {
         Ok(records.on_record())
     }
 }

@@ -37,7 +37,7 @@ fn row(argument: &Arg) -> String {
     let mut text =
         prose(&argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default());
     let choices: Vec<_> = argument.get_possible_values().iter().map(|it| format!("`{}`", it.get_name())).collect();
-    if !choices.is_empty() {
+    if !choices.is_empty() && !argument.is_hide_possible_values_set() {
         text += &format!(" One of {}.", choices.join(", "));
     }
     if let Some(value) = argument.get_default_values().first().filter(|_| argument.get_action().takes_values()) {

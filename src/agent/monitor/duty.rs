@@ -67,7 +67,7 @@ pub(super) enum Work<S> {
     Logs(fn(&Call<'_, S>)),
     /// It may return the condition to report, which replaces that of an earlier duty.
     Reports(fn(&Call<'_, S>) -> Option<Condition>),
-    /// The same, and a condition ends the duties for this one [`Kind`]. Those for any server of the role remain.
+    /// Like `Reports`, and a condition ends the duties for this one [`Kind`]. Those for any server of the role remain.
     Guards(fn(&Call<'_, S>) -> Option<Condition>),
     /// It may fail the monitor, so that Pacemaker recovers the instance.
     MayFail(fn(&Call<'_, S>) -> Result<(), Failure>),
@@ -240,7 +240,7 @@ mod tests {
             AnyPrimary(ALWAYS, Safety(30), Reports(add_minutes_left)),
             Any(ALWAYS, Other, Reports(add_minutes_left)),
         ];
-        assert_eq!(performed(Duration::from_secs(6000), &duties).unwrap(), "50 70 100 100 ");
+        assert_eq!(performed(Duration::from_mins(100), &duties).unwrap(), "50 70 100 100 ");
     }
 
     #[test]

@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn a_warning_that_comes_and_goes_is_logged_twice_and_a_single_one_has_no_end() {
         let mut logged = Logged::default();
-        let every_minute = |turn: u64| if turn % 30 == 0 { &["a"][..] } else { &[] };
+        let every_minute = |turn: u64| if turn.is_multiple_of(30) { &["a"][..] } else { &[] };
         let lines: Vec<_> = (0..300).flat_map(|turn| monitor(&mut logged, turn * 2_000, every_minute(turn))).collect();
         assert_eq!(lines, ["a", "a"]);
         assert_eq!(monitor(&mut logged, 700_000, &["b"]), ["b", "a after 10"]);

@@ -5,7 +5,7 @@ use crate::cluster::{members, safety_records};
 use crate::instance::Session;
 use crate::instance::directories::restored;
 use crate::instance::peer::{PHYSICAL, Route};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::restore::vote_of_restored;
 use crate::policy::standby::follow::address;
 use crate::survey::node::ONE_LOOK;
@@ -44,15 +44,18 @@ pub fn track_catch_up(cx: &Context, role: Role, session: Option<&Session>) {
 }
 
 /// This node's vote, unless it would vouch for commits that the instance may lack.
-pub fn limit(cx: &Context, vote: Vote, durable: Option<&Durable>) -> Vote {
-    match restored::is_noted(cx.instance()) && durable.is_none_or(|durable| is_counted_on(cx, durable)) {
+pub fn limit(cx: &Context, vote: Vote, records: Option<&Records>) -> Vote {
+    match restored::is_noted(cx.instance()) && records.is_none_or(|records| is_counted_on(cx, records)) {
         true => vote_of_restored(vote, restored::needed(cx.instance())),
         false => vote,
     }
 }
 
-fn is_counted_on(cx: &Context, durable: &Durable) -> bool {
-    durable.claim.claim().is_some_and(|claim| cx.node.name().ok().is_none_or(|own| claim.nodes.contains(&own)))
+fn is_counted_on(cx: &Context, records: &Records) -> bool {
+    records
+        .sync_record
+        .sync_record()
+        .is_some_and(|sync_record| cx.node.name().ok().is_none_or(|own| sync_record.nodes.contains(&own)))
 }
 
 fn position_of_primary(cx: &Context) -> Option<Position> {

@@ -12,7 +12,7 @@ use crate::instance::server::reads;
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
-use crate::policy::standby::standby_health::{Course, Health, Stall};
+use crate::policy::standby::standby_health::{Health, Stall, TimelineRelation};
 use crate::survey::server;
 use crate::sys::Deadline;
 use crate::types::Role;
@@ -21,12 +21,13 @@ use crate::types::Role;
 pub fn check_and_repair(cx: &Context, session: &Session) -> Option<Condition> {
     let deadline = cx.deadline().at_most(CALL);
     let following = server::following_of(&cx.node, session, deadline).known()?;
-    let (health, course) = remedy::health::track(cx, session, &following);
-    let streams = following.streams && !following.from_itself && course != Course::Abandoned;
+    let (health, relation) = remedy::health::track(cx, session, &following);
+    let streams = following.streams && !following.from_itself && relation != TimelineRelation::Abandoned;
     if streams {
         archive::retain_and_offer(cx, session, &following);
     }
-    let mut condition = condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, course);
+    let mut condition =
+        condition_of(cx, &following, session, cx.deadline().at_most(CALL)).with_health(health, relation);
     if overrides::runs_without_archive(cx) {
         condition = condition.without_archive();
     }

@@ -45,7 +45,7 @@ attributes! {
     }
 
     /// The nodes that have the acknowledged commits.
-    CLAIM: InModule {
+    SYNC_RECORD: InModule {
         name: Suffix("sync"),
         place: Property,
         if_newer: Accepted,
@@ -202,15 +202,15 @@ attributes! {
         if_newer: Ignored,
     }
 
-    /// The `admin_epoch` of the last write of [`CLAIM`]. The time may follow, which no release reads.
-    CLAIM_EPOCH: InModule {
+    /// The `admin_epoch` of the last write of [`SYNC_RECORD`]. The time may follow, which no release reads.
+    SYNC_RECORD_EPOCH: InModule {
         name: Suffix("sync-epoch"),
         place: Property,
         if_newer: Ignored,
     }
 
-    /// That epoch and a copy of [`CLAIM`], which a replaced configuration leaves alone.
-    CLAIM_COPY: InModule {
+    /// That epoch and a copy of [`SYNC_RECORD`], which a replaced configuration leaves alone.
+    SYNC_RECORD_COPY: InModule {
         name: Suffix("sync-copy"),
         place: Status,
         if_newer: Ignored,
@@ -457,7 +457,7 @@ pub(super) fn namesake(resource: &str) -> Option<String> {
     let ballot = BALLOT.name(resource);
     // Earlier releases accept a resource such as `pgsql-paused`, so an upgrade must not refuse to start it.
     let is_accepted =
-        |row: &&Row| matches!(row.place, Place::PropertyInOwnSet | Place::Status) || row.name == CLAIM_EPOCH.name;
+        |row: &&Row| matches!(row.place, Place::PropertyInOwnSet | Place::Status) || row.name == SYNC_RECORD_EPOCH.name;
     let mut rows = TABLE.iter().filter(|row| !is_accepted(row));
     rows.find_map(|row| row.resource_in(&ballot)).map(str::to_owned)
 }

@@ -28,7 +28,7 @@ pub enum Name {
     SuffixAndTime(&'static str),
     /// The resource's name between these two texts.
     Around(&'static str, &'static str),
-    /// The same for all resources.
+    /// One name for all resources.
     Fixed(&'static str),
 }
 
@@ -144,10 +144,10 @@ impl Row {
     /// Reads a text with this parser of format 1, and treats any other as the row says.
     pub fn decode_with<T>(&self, text: &str, parse: impl FnOnce(&str) -> Option<T>) -> Decoded<T> {
         // Elsewhere the mark is left to the codec: a text may begin with the name of a node, and that may be `v2`.
-        if self.if_newer == IfNewer::Recognized {
-            if let Some(newer) = newer_version(text) {
-                return Decoded::Newer(newer);
-            }
+        if self.if_newer == IfNewer::Recognized
+            && let Some(newer) = newer_version(text)
+        {
+            return Decoded::Newer(newer);
         }
         if let Some(value) = parse(text) {
             return Decoded::Value(value);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::row::Name;
 use super::*;
 use crate::cluster::cib::Cib;
-use crate::cluster::{Cluster, claim, reports};
+use crate::cluster::{Cluster, reports, sync_record};
 use crate::policy::sync::rollback::Found;
 use crate::types::{Newer, NodeName, Position, Rank, Recorded, Stored, SystemId};
 
@@ -49,9 +49,9 @@ impl Released {
         let scheduled = ["srv1;root;srv2;switchover srv3;kernel update;done", "srv1;root;;restart;;"];
         let paused = ["7;12;192.0.2.100 2001:db8::1;pool1 [2001:db8::2]:6433/app/shop", "7;;192.0.2.100;pool1"];
         self.texts(&RECORD, "pgbaton-pgsql-record", Property, &[A_RECORD, "741 srv1 1@0/0"]);
-        self.name(&CLAIM, "pgbaton-pgsql-sync", Property);
-        self.name(&CLAIM_EPOCH, "pgbaton-pgsql-sync-epoch", Property);
-        self.name(&CLAIM_COPY, "pgbaton-pgsql-sync-copy", Status);
+        self.name(&SYNC_RECORD, "pgbaton-pgsql-sync", Property);
+        self.name(&SYNC_RECORD_EPOCH, "pgbaton-pgsql-sync-epoch", Property);
+        self.name(&SYNC_RECORD_COPY, "pgbaton-pgsql-sync-copy", Status);
         self.texts(&ANNOUNCED, "pgbaton-pgsql-announced", Property, &["1 4"]);
         self.texts(&LEDGER, "pgbaton-pgsql-ledger", Property, &[ledger]);
         self.texts(&SCHEDULED, "pgbaton-pgsql-scheduled-", Property, &scheduled);
@@ -174,7 +174,7 @@ fn names_places_and_texts_are_those_that_were_released() {
 /// A CIB with the released texts that have no codec, each after this mark.
 fn cib_with(mark: &str) -> Cib {
     let pair = |row: &Row, text: &str| format!("<nvpair name='{}' value='{mark}{text}'/>", row.name("pgsql"));
-    let property = pair(&CLAIM, "741 2 srv1,srv2");
+    let property = pair(&SYNC_RECORD, "741 2 srv1,srv2");
     let attributes = [
         pair(&FINAL_POSITION, "3 3 0/9 20261124T080000Z 741 0/5 2"),
         pair(&DISQUALIFICATION, "1 3 0/4 20261124T070000Z it was away"),
@@ -194,19 +194,19 @@ fn modules_with_their_own_parser_read_the_released_texts() {
     let (cluster, cib) = (Cluster::new("pgsql"), cib_with(""));
     let node: NodeName = "srv2".parse().unwrap();
     let at = |timeline, end| Position { timeline: Timeline(timeline), end: Lsn(end) };
-    let durable = cib.durable(&cluster).unwrap();
-    assert_eq!(durable.claim.claim().unwrap().to_string(), "2 of srv1, srv2");
-    assert_eq!(durable.final_positions, [(node.clone(), at(3, 9), Some(SystemId(741)))]);
-    assert_eq!(durable.confirmed[&node], at(2, 5));
-    assert_eq!(durable.lacks[&node].from, Some(at(3, 4)));
-    assert_eq!(durable.ranks[&node], Rank::Excluded);
+    let records = cib.records(&cluster).unwrap();
+    assert_eq!(records.sync_record.sync_record().unwrap().to_string(), "2 of srv1, srv2");
+    assert_eq!(records.final_positions, [(node.clone(), at(3, 9), Some(SystemId(741)))]);
+    assert_eq!(records.confirmed[&node], at(2, 5));
+    assert_eq!(records.disqualifications[&node].from, Some(at(3, 4)));
+    assert_eq!(records.ranks[&node], Rank::Excluded);
     assert_eq!(reports::read_kept(&cluster, &cib)[0].1.as_ref().unwrap()[0].bytes, Some(16_777_216));
 
     let mut found = Found::default();
-    claim::enter_epoch_or_copy(&cluster, &CLAIM_EPOCH.name("pgsql"), "9", &mut found);
-    claim::enter_epoch_or_copy(&cluster, &CLAIM_COPY.name("pgsql"), "8 741 2 srv1,srv2", &mut found);
+    sync_record::enter_epoch_or_copy(&cluster, &SYNC_RECORD_EPOCH.name("pgsql"), "9", &mut found);
+    sync_record::enter_epoch_or_copy(&cluster, &SYNC_RECORD_COPY.name("pgsql"), "8 741 2 srv1,srv2", &mut found);
     assert_eq!(found.epoch, Some(9));
-    assert_eq!(found.copy, Some((8, SystemId(741), durable.claim.claim().unwrap().clone())));
+    assert_eq!(found.copy, Some((8, SystemId(741), records.sync_record.sync_record().unwrap().clone())));
 
     let about = "agent=0.1.0|version=15.8|timeline=3|pending=max_connections:100:200|reply=5 done";
     assert_eq!(reports::about_text(&reports::parse_about(about).unwrap()), about);
@@ -218,11 +218,11 @@ fn modules_with_their_own_parser_read_the_released_texts() {
 fn modules_with_their_own_parser_treat_newer_texts_as_the_rows_say() {
     let (cluster, cib) = (Cluster::new("pgsql"), cib_with("v2 "));
     let node: NodeName = "srv2".parse().unwrap();
-    let durable = cib.durable(&cluster).unwrap();
-    assert_eq!(durable.unreadable, [(Stored::FinalPosition(node.clone()), Newer(2))]);
-    assert!(matches!(durable.claim, Recorded::Unreadable(_)));
-    assert!(durable.lacks.contains_key(&node));
-    assert!(durable.ranks.is_empty());
+    let records = cib.records(&cluster).unwrap();
+    assert_eq!(records.unreadable, [(Stored::FinalPosition(node.clone()), Newer(2))]);
+    assert!(matches!(records.sync_record, Recorded::Unreadable(_)));
+    assert!(records.disqualifications.contains_key(&node));
+    assert!(records.ranks.is_empty());
     assert_eq!(reports::read_kept(&cluster, &cib), [(node, None)]);
     assert_eq!(cluster.remarks().all(), ["ignoring the attribute pgbaton-pgsql-sync of srv2: 'v2 no'"]);
 }

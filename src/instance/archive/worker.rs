@@ -32,7 +32,7 @@ use crate::types::{History, Timeline};
 pub const ORDERS: &str = "PGBATON_ARCHIVE";
 
 /// How long the archiver may take for a file, with what is in line before it.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 const QUERY: Duration = Duration::from_secs(10);
 
@@ -425,7 +425,7 @@ impl Worker<'_> {
         before: &Statistics,
         outcome: impl Fn(&Statistics, bool) -> io::Result<Option<T>>,
     ) -> Result<T, Halt> {
-        let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(250)), Deadline::after(PATIENCE));
+        let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(250)), Deadline::after(TIME_LIMIT));
         let mut woken_after = None;
         loop {
             let now = self.statistics()?;

@@ -106,7 +106,7 @@ pub(in crate::instance) fn refuse_unmovable(home: &Path) -> Result<(), String> {
     Move { data: home, kept: None, outside: &outside::find(home)?.0, list: "" }.refuse_what_cannot_be_moved()
 }
 
-/// The same for a rollback, where the other version may have its directory in a tablespace too.
+/// Like `refuse_unmovable`, for a rollback, where the other version may have its directory in a tablespace too.
 pub(in crate::instance) fn refuse_unmovable_version(home: &Path) -> Result<(), String> {
     Move { data: home, kept: None, outside: &outside::find(home)?.0, list: "" }.refuse_what_a_version_cannot_leave()
 }

@@ -106,7 +106,8 @@ impl Move<'_> {
         self.refuse_by(refusal)
     }
 
-    /// The same for an upgrade, which moves only one version's directory out of each tablespace.
+    /// Like `refuse_what_cannot_be_moved`, for an upgrade, which moves only one version's directory out of each
+    /// tablespace.
     pub(in crate::instance) fn refuse_what_a_version_cannot_leave(&self) -> Result<(), String> {
         self.refuse_by(|site| refusal(&Site { foreign: None, ..site.clone() }))
     }

@@ -17,7 +17,7 @@ pub fn version(instance: &Instance) -> String {
     text.unwrap_or_default().trim().to_owned()
 }
 
-/// The same, or why it is not known.
+/// Like `version`, or why it is not known.
 pub fn read_version(instance: &Instance) -> Result<String, String> {
     let path = instance.data_directory().join("PG_VERSION");
     let text = read_small(&path).map_err(|error| format!("{}; {CHECK}", unreadable(&path, &error)))?;

@@ -39,7 +39,7 @@ pub(in crate::instance) fn unreadable(path: &Path, error: &io::Error) -> String 
 
 /// Like [`read_small`], with a limit in bytes.
 pub(in crate::instance) fn read_up_to(path: &Path, limit: u64) -> io::Result<String> {
-    read_bytes(path, limit).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    read_bytes(path, limit).map(String::from_utf8_lossy_owned)
 }
 
 /// Like [`read_up_to`], for binary files.

@@ -46,7 +46,7 @@ impl HbaFiles {
         rules_in(&self.present)
     }
 
-    /// The same, if an agent has written them.
+    /// Like `rules`, if an agent has written them.
     pub fn shared_rules(&self) -> Option<SharedHba> {
         is_shared(&self.present).then(|| self.rules())
     }

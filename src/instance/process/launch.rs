@@ -69,7 +69,7 @@ impl Launched {
         let (mut text, length) = (Vec::new(), self.log.metadata().map_or(0, |file| file.len()));
         let _ = (&self.log).seek(SeekFrom::Start(self.log_begin.max(length.saturating_sub(1 << 20))));
         let _ = (&self.log).take(1 << 20).read_to_end(&mut text);
-        String::from_utf8_lossy(&text).into_owned()
+        String::from_utf8_lossy_owned(text)
     }
 }
 
@@ -90,7 +90,7 @@ fn collected(data: &Path, before: Option<(String, u64)>) -> io::Result<String> {
     file.seek(SeekFrom::Start(begin.max(length.saturating_sub(LAST_BYTES))))?;
     let mut text = Vec::new();
     file.take(LAST_BYTES).read_to_end(&mut text)?;
-    Ok(String::from_utf8_lossy(&text).into_owned())
+    Ok(String::from_utf8_lossy_owned(text))
 }
 
 /// Before version 15, recovery fails without the statistics directory (`pgstat_reset_all`). In Debian's layout that is
@@ -186,7 +186,7 @@ fn end_of_log(instance: &Instance, deadline: Deadline) -> Option<String> {
         log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(LAST_BYTES)))?;
         let mut text = Vec::new();
         log.take(LAST_BYTES).read_to_end(&mut text)?;
-        io::Result::Ok(String::from_utf8_lossy(&text).into_owned())
+        io::Result::Ok(String::from_utf8_lossy_owned(text))
     };
     let log = as_owner::run(instance, move || collected(&data, None), deadline.at_most(READING));
     log.ok().or_else(|| own().ok())

@@ -21,7 +21,7 @@ use crate::sys::{Deadline, Pace, ProcessHandle, Program};
 const VARIABLE: &str = "PGBATON_SERVER";
 
 /// How long each signal gets. What survives SIGKILL waits in the kernel, and begins nothing new.
-const PATIENCE: Duration = Duration::from_millis(200);
+const TIME_LIMIT: Duration = Duration::from_millis(200);
 
 /// Has all that this program starts end with the instance's server.
 pub(in crate::instance) fn marked(instance: &Instance, program: Program) -> Program {
@@ -43,7 +43,7 @@ pub fn terminate(instance: &Instance) {
             let process = ProcessHandle::of(*pid).ok().filter(|_| is_left_behind(instance, *pid));
             let _ = process.map(|process| process.send(signal));
         }
-        let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(10)), Deadline::after(PATIENCE));
+        let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(10)), Deadline::after(TIME_LIMIT));
         while found.iter().any(|pid| is_alive(*pid)) && pace.step(deadline) {}
     }
 }

@@ -47,7 +47,7 @@ impl Watch {
         if self.looked.elapsed() >= STEP { self.idle_now() } else { self.worked.elapsed() }
     }
 
-    /// The same by a new sample, however recent the last one is.
+    /// Like `idle_for`, by a new sample, however recent the last one is.
     pub(super) fn idle_now(&mut self) -> Duration {
         self.looked = Instant::now();
         let now = self.whom.works();

@@ -384,7 +384,7 @@ impl Clone<'_> {
         let lines =
             child.stderr.take().into_iter().flat_map(|pipe| BufReader::new(pipe).split(b'\n').map_while(Result::ok));
         for line in lines {
-            let line = String::from_utf8_lossy(&line).into_owned();
+            let line = String::from_utf8_lossy_owned(line);
             hold.iter_mut().for_each(|hold| hold.leave_what_is_in(&copy.join("pg_wal")));
             match Copied::in_line(&line) {
                 Some(copied) => progress.note(marker, copied),

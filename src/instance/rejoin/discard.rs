@@ -48,10 +48,10 @@ pub(super) fn refuse_what_cannot_go(data: &Path, outside: &Places) -> Result<(),
         if access(place, AccessFlags::W_OK | AccessFlags::X_OK).is_err() {
             return Err(format!("the system user may not write in {}; allow that", shown(place)));
         }
-        if has_mount_point(place) {
-            if let Some(inner) = entries(place).iter().find(|entry| has_mount_point(entry)) {
-                return Err(format!("{} is or has a mount point; mount that elsewhere, and link to it", shown(inner)));
-            }
+        if has_mount_point(place)
+            && let Some(inner) = entries(place).iter().find(|entry| has_mount_point(entry))
+        {
+            return Err(format!("{} is or has a mount point; mount that elsewhere, and link to it", shown(inner)));
         }
     }
     if let Some(foreign) = foreign_entry(data, outside) {

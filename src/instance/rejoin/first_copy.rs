@@ -17,7 +17,7 @@ use crate::sys::{Deadline, now};
 
 const SHORT: Duration = Duration::from_secs(30);
 /// The backup's files are synced one by one.
-const LONG: Duration = Duration::from_secs(24 * 3600);
+const LONG: Duration = Duration::from_hours(24);
 const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 
 /// Where the backup goes, and what it must be of.

@@ -41,7 +41,7 @@ const END: &str = "end of orders";
 const DOWN: Duration = Duration::from_secs(300);
 
 /// How long an instance may take until it streams.
-const LONGEST: Duration = Duration::from_secs(24 * 3600);
+const LONGEST: Duration = Duration::from_hours(24);
 
 /// A standby that lags by less than this receives what it needs before a checkpoint removes it.
 const NEAR: u64 = 16 << 20;

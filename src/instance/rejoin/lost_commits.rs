@@ -14,7 +14,7 @@ use crate::policy::rejoin::lost_commits::{Waiting, judge};
 use crate::sys::{Deadline, Owner};
 use crate::types::{Common, History, LostCommits, Position, Timeline};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 /// The source's catalogs are those of the instance at the fork, unless somebody has changed them since.
 const ALL_WAIT: &str = "select not exists (select from pg_db_role_setting, unnest(setconfig) as pair \
@@ -30,7 +30,7 @@ pub(super) struct Diverged<'a> {
 
 impl Diverged<'_> {
     pub(super) fn before_rewind(&self, marker: &Marker, control: &ControlData, fork: Position) -> LostCommits {
-        let Ok(tally) = commits::tally_since(self.instance, fork, Deadline::after(PATIENCE)) else {
+        let Ok(tally) = commits::tally_since(self.instance, fork, Deadline::after(TIME_LIMIT)) else {
             return LostCommits::Unknown;
         };
         let is_fork_covered = marker.covered_forks.contains(&fork.to_string());
@@ -68,14 +68,14 @@ impl Diverged<'_> {
     /// count never clears it.
     fn before_clone(&self, marker: &Marker) -> LostCommits {
         let fork = self.fork(Timeline(marker.timeline));
-        match fork.map(|fork| commits::tally_since(self.instance, fork, Deadline::after(PATIENCE))) {
+        match fork.map(|fork| commits::tally_since(self.instance, fork, Deadline::after(TIME_LIMIT))) {
             Some(Ok(tally)) if tally.commits > 0 => LostCommits::MaybeAcknowledged(tally.commits),
             Some(_) | None => LostCommits::Unknown,
         }
     }
 
     fn fork(&self, theirs: Timeline) -> Option<Position> {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(TIME_LIMIT);
         let own =
             reach::whole_wal(self.instance, &control::read(self.instance, deadline).ok()?, deadline).ok()?.history;
         let text = self.source.ask(self.instance, self.owner, &read_history(theirs), deadline).ok()?;
@@ -84,7 +84,7 @@ impl Diverged<'_> {
     }
 
     fn makes_commits_wait(&self) -> bool {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(TIME_LIMIT);
         let own = |name| settings::read_one(self.instance, name, deadline);
         own("synchronous_standby_names").is_some()
             && matches!(own("synchronous_commit").as_deref(), Some("on" | "remote_apply"))

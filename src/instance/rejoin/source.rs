@@ -60,7 +60,7 @@ pub(in crate::instance) struct Source {
     homes: [PathBuf; 2],
     /// Where the files of the data directory are to be looked for first.
     kept: Option<PathBuf>,
-    /// The same, once a rewind has kept them.
+    /// Like `kept`, once a rewind has kept them.
     kept_since: OnceCell<PathBuf>,
 }
 
@@ -143,8 +143,8 @@ impl Source {
         name_upstream(&self.own, data)
     }
 
-    /// The same for a copy that contains the primary's `primary_conninfo`, which is preferred because it also reaches
-    /// the next primary.
+    /// Like `name_primary`, for a copy that contains the primary's `primary_conninfo`, which is preferred because it
+    /// also reaches the next primary.
     pub(super) fn name_primary_as(&self, theirs: Option<&Conninfo>, node: &str, copy: &Path) -> io::Result<()> {
         match theirs.filter(|theirs| self.is_made_up && !theirs.expose().is_empty()) {
             Some(theirs) if !self.is_pointed => append_conninfo(&theirs.with("application_name", node), copy),
@@ -169,13 +169,13 @@ impl Source {
         self.located().expose().to_owned()
     }
 
-    /// The same with a database, for SQL.
+    /// Like `conninfo`, with a database, for SQL.
     pub(in crate::instance) fn conninfo_for_sql(&self) -> String {
         self.located().with("dbname", &self.database).expose().to_owned()
     }
 
-    /// The same as a replication connection, which does not compete with clients (`InitPostgres` in postinit.c, 12 and
-    /// newer). It accepts only simple queries, so `pg_rewind` cannot use it.
+    /// Like `conninfo_for_sql`, as a replication connection, which does not compete with clients (`InitPostgres` in
+    /// postinit.c, 12 and newer). It accepts only simple queries, so `pg_rewind` cannot use it.
     fn conninfo_apart(&self) -> String {
         self.located().with("dbname", &self.database).with("replication", "database").expose().to_owned()
     }

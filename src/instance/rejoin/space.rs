@@ -21,7 +21,7 @@ pub(super) fn needs(
         .collect()
 }
 
-/// The same without estimates, which say nothing about a source that has outgrown this node.
+/// Like `needs`, without estimates, which say nothing about a source that has outgrown this node.
 pub(super) fn exact_needs(
     data: &Path,
     outside: &Places,

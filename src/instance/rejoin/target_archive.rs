@@ -72,10 +72,10 @@ impl Drop for TemporaryConfig {
 /// the source's.
 pub(super) fn remove_config(data: &Path) {
     let path = data.join(NAME);
-    if read_up_to(&path, FIRST_LINE.len() as u64).is_ok_and(|text| text == FIRST_LINE) {
-        if let Err(error) = remove_file(&path) {
-            log::warn!("cannot remove the leftover file {}: {error}", path.display());
-        }
+    if read_up_to(&path, FIRST_LINE.len() as u64).is_ok_and(|text| text == FIRST_LINE)
+        && let Err(error) = remove_file(&path)
+    {
+        log::warn!("cannot remove the leftover file {}: {error}", path.display());
     }
 }
 

@@ -15,7 +15,7 @@ use crate::sys::{Background, Deadline, Owner};
 use crate::types::Transfer;
 
 /// For a listing of the source's files, and for its checkpoint and estimate.
-const LONG: Duration = Duration::from_secs(900);
+const LONG: Duration = Duration::from_mins(15);
 const SHORT: Duration = Duration::from_secs(5);
 
 /// What `pg_basebackup` says once the server has answered with several tablespaces, which is as good as a first byte.

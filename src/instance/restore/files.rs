@@ -262,7 +262,7 @@ pub fn is_unfinished(instance: &Instance) -> bool {
 }
 
 /// An administrator watches, and can interrupt.
-const LONG: Duration = Duration::from_secs(24 * 3600);
+const LONG: Duration = Duration::from_hours(24);
 
 /// Works on the data directory as the system user.
 pub(super) fn on_disk<T: Send + 'static>(

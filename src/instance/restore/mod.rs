@@ -87,8 +87,8 @@ pub fn archive_new_timeline(instance: &Instance, resource: &str) -> bool {
     {
         return false;
     }
-    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(200)), Deadline::after(Duration::from_secs(30)));
-    while unarchived::has_unarchived_aside(instance) && pace.step(patience) {}
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(200)), Deadline::after(Duration::from_secs(30)));
+    while unarchived::has_unarchived_aside(instance) && pace.step(time_limit) {}
     !unarchived::has_unarchived_aside(instance)
 }
 
@@ -114,13 +114,13 @@ fn refuse_directories(home: &std::path::Path) -> Result<(), String> {
 /// The programs of a command that was killed may still run.
 fn await_lock(instance: &Instance, say: &dyn Fn(&str)) -> Result<Lock, Failure> {
     let (mut pace, mut has_said) = (Pace::up_to(Duration::from_secs(1)), false);
-    let patience = Deadline::after(Duration::from_secs(60));
+    let time_limit = Deadline::after(Duration::from_secs(60));
     loop {
         if let Some(lock) = on_disk(instance, lock::take_lock)? {
             return Ok(lock);
         }
         let busy = format!("the processes {:?} work on the directory", lock::holders(instance.data_directory()));
-        if interruptions() > 0 || !pace.step(patience) {
+        if interruptions() > 0 || !pace.step(time_limit) {
             return Err(Failure::generic(format!("{busy}; wait, or end them")));
         }
         if !std::mem::replace(&mut has_said, true) {

@@ -24,7 +24,7 @@ pub fn connect(instance: &Instance, deadline: Deadline) -> Result<Session, SqlEr
         .map(|(session, _)| session)
 }
 
-/// The same, to another database than `pgdatabase`.
+/// Like `connect`, to another database than `pgdatabase`.
 pub(in crate::instance) fn to_database(
     instance: &Instance,
     name: &str,

@@ -186,7 +186,7 @@ pub(in crate::instance) fn read_private(path: &Path) -> Result<String, String> {
     let mut text = Vec::new();
     let read = open(path).and_then(|file| file.take(LONGEST_PASSWORD_FILE).read_to_end(&mut text));
     read.map_err(|e| format!("cannot be read: {e}"))?;
-    Ok(String::from_utf8_lossy(&text).into_owned())
+    Ok(String::from_utf8_lossy_owned(text))
 }
 
 /// Whether a password was required and none given. The client library raises that error, not the server, and offers

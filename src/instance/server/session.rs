@@ -228,13 +228,13 @@ impl Session {
     }
 
     fn receive(&self, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
-        let patience = deadline.remaining();
+        let time_limit = deadline.remaining();
         loop {
             match self.answers.recv_timeout(deadline.remaining()) {
                 Ok((number, answer)) if number == self.asked.get() => return answer,
                 Ok(_) => {}
                 Err(RecvTimeoutError::Timeout) => {
-                    return Err(SqlError::Timeout(self.target.clone(), patience.as_millis()));
+                    return Err(SqlError::Timeout(self.target.clone(), time_limit.as_millis()));
                 }
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err(SqlError::Broken("the connection is closed".to_owned()));

@@ -169,7 +169,7 @@ pub fn terminate_user(session: &Session, user: i32, name: &SlotName, deadline: D
 /// A sender whose standby is frozen or cut off must be signalled more than once: after the first signal it blocks while
 /// sending its final message (seen with 15).
 pub fn take_slot_from(session: &Session, user: i32, name: &SlotName, deadline: Deadline) -> Result<bool, SqlError> {
-    let (patience, mut pace) = (deadline.at_most(RELEASE), Pace::up_to(Duration::from_millis(200)));
+    let (time_limit, mut pace) = (deadline.at_most(RELEASE), Pace::up_to(Duration::from_millis(200)));
     loop {
         terminate_user(session, user, name, deadline)?;
         match drop_slot(session, name, deadline) {
@@ -178,7 +178,7 @@ pub fn take_slot_from(session: &Session, user: i32, name: &SlotName, deadline: D
             Ok(false) | Err(SqlError::Refused(_)) => {}
             Err(error) => return Err(error),
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Ok(false);
         }
     }

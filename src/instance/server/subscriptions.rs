@@ -10,7 +10,7 @@ use crate::sys::Deadline;
 
 /// `DROP SUBSCRIPTION` locks the whole catalog for as long as it waits for its publisher. The server gives up before the
 /// agent does, which leaves the session free for the next query.
-const IMPATIENTLY: &str = "set local lock_timeout = '200ms'";
+const SHORT_LOCK_TIMEOUT: &str = "set local lock_timeout = '200ms'";
 
 /// Commits count as synchronous also while the agent waits for no standby, because it soon will again.
 const ANY_TO_SEE: &str = "select exists (select from pg_subscription) \
@@ -27,10 +27,10 @@ const ALL: &str = "select subsynccommit as commit, pg_has_role(subowner, 'usage'
 
 /// The subscriptions of a server whose commits are synchronous. Before version 14 only a superuser sees any.
 pub fn of_synchronous_server(session: &Session, deadline: Deadline) -> Result<Vec<Subscription>, SqlError> {
-    if !session.is_true(&format!("{IMPATIENTLY}; {ANY_TO_SEE}"), deadline)? {
+    if !session.is_true(&format!("{SHORT_LOCK_TIMEOUT}; {ANY_TO_SEE}"), deadline)? {
         return Ok(Vec::new());
     }
-    Ok(session.query(&format!("{IMPATIENTLY}; {ALL}"), deadline)?.iter().filter_map(subscription).collect())
+    Ok(session.query(&format!("{SHORT_LOCK_TIMEOUT}; {ALL}"), deadline)?.iter().filter_map(subscription).collect())
 }
 
 /// Sets `synchronous_commit = on` for the subscriptions of this database that have the default. Tells each one's name.
@@ -45,13 +45,13 @@ pub fn raise_in(
 ) -> Result<(), SqlError> {
     let session = connect::to_database(instance, database, deadline)?;
     let due = format!(
-        "{IMPATIENTLY}; select quote_ident(subname) as name from pg_subscription \
+        "{SHORT_LOCK_TIMEOUT}; select quote_ident(subname) as name from pg_subscription \
          where subsynccommit = '{DEFAULT}' and pg_has_role(subowner, 'usage') \
          and subdbid = (select oid from pg_database where datname = current_database()) order by 1"
     );
     let mut result = Ok(());
     for name in session.query(&due, deadline)?.iter().filter_map(|row| row.text("name")) {
-        let alter = format!("{IMPATIENTLY}; alter subscription {name} set (synchronous_commit = on)");
+        let alter = format!("{SHORT_LOCK_TIMEOUT}; alter subscription {name} set (synchronous_commit = on)");
         match session.query(&alter, deadline) {
             Ok(_) => raised(name),
             // One that is locked does not keep the others waiting.

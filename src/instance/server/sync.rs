@@ -234,9 +234,9 @@ fn alter(name: &str, value: Option<&str>) -> String {
 }
 
 fn await_effect(instance: &Instance, holds: impl Fn(&Look) -> bool, deadline: Deadline) -> Result<(), SetError> {
-    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(100)), deadline.at_most(RELOADING));
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(100)), deadline.at_most(RELOADING));
     while !holds(&look(instance, None, deadline)?) {
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Err(SetError::NoEffect);
         }
     }

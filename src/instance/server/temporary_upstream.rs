@@ -115,13 +115,13 @@ pub fn end_leftover(instance: &Instance, deadline: Deadline) -> Result<bool, Tem
     if !is_set(instance) {
         return Ok(false);
     }
-    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), deadline.at_most(DYING));
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(50)), deadline.at_most(DYING));
     let _lock = loop {
         let data = instance.data_directory().to_owned();
         let locked = as_owner::run(instance, move || lock(&marker_path(&data)), deadline);
         match locked.map_err(|cause| files(instance, cause))? {
             Some(lock) => break lock,
-            None if pace.step(patience) => {}
+            None if pace.step(time_limit) => {}
             None => return Err(TemporaryUpstreamError::Busy),
         }
     };

@@ -25,7 +25,7 @@ use crate::sys::{Deadline, selinux};
 const VERSION: u32 = 1;
 
 /// An administrator watches, or the action has a deadline of its own.
-const LONG: Duration = Duration::from_secs(24 * 3600);
+const LONG: Duration = Duration::from_hours(24);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Upgrade {

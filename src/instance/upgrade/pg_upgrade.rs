@@ -29,7 +29,7 @@ pub(super) const EXTENSIONS: &str = "update_extensions.sql";
 
 /// An administrator watches, and can interrupt.
 fn unlimited() -> Deadline {
-    Deadline::after(Duration::from_secs(7 * 24 * 3600))
+    Deadline::after(Duration::from_hours(168))
 }
 
 /// The two data directories of one run.
@@ -93,7 +93,7 @@ fn read_report(path: &Path) -> io::Result<Report> {
         file.take(16 * OF_LOG).read_to_end(&mut bytes)?;
     }
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    Ok(Report { name, text: String::from_utf8_lossy(&bytes).into_owned() })
+    Ok(Report { name, text: String::from_utf8_lossy_owned(bytes) })
 }
 
 /// Has `pg_upgrade` check the running primary, and returns its warnings.
@@ -113,7 +113,7 @@ pub fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, String> 
     upgrade_copy(instance, tried, &dump_schema(instance, tried)?)
 }
 
-/// The same on a standby, where recovery may cancel the dump. Returns a caution if there was no rehearsal.
+/// Like `rehearse`, on a standby, where recovery may cancel the dump. Returns a caution if there was no rehearsal.
 pub fn rehearse_on_standby(instance: &Instance, tried: &Tried) -> Result<Option<String>, String> {
     let dump = || dump_schema(instance, tried);
     let schema = if tried.database.is_delayed {

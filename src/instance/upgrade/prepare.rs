@@ -258,9 +258,9 @@ fn refuse_old_archive(programs: &Programs, last: Timeline) -> Result<(), String>
     if settings::read_one(new, "restore_command", deadline).is_none() {
         return Ok(());
     }
-    let (owner, patience) = (new.owner().map_err(|error| error.to_string())?, deadline.remaining() / 4);
+    let (owner, time_limit) = (new.owner().map_err(|error| error.to_string())?, deadline.remaining() / 4);
     for name in [Timeline(2), last.max(Timeline(3))].map(Timeline::history_file) {
-        if archive::probe(new, &owner, &name, patience.clamp(Duration::from_secs(1), Duration::from_secs(60))) {
+        if archive::probe(new, &owner, &name, time_limit.clamp(Duration::from_secs(1), Duration::from_secs(60))) {
             return Err(format!(
                 "the new database would read the old one's {name} from the archive; give it its own with --set \
                  restore_command=..., and see \"The archive\" in pgbaton-upgrades(7)"
@@ -285,7 +285,7 @@ pub fn directories_in_use(upgrade: &Upgrade) -> Vec<PathBuf> {
     directories.into_iter().flatten().filter(|it| it.is_symlink() || !layout::entries(it).is_empty()).collect()
 }
 
-/// The same as [`cancel`], only while `pg_upgrade` has not worked on the old directory. Any server there is Pacemaker's then.
+/// Like [`cancel`], only while `pg_upgrade` has not worked on the old directory. Any server there is Pacemaker's then.
 pub fn cancel_if_untouched(instance: &Instance, deadline: Deadline) -> Result<(), String> {
     match Upgrade::from_directory(instance.data_directory())? {
         Some(upgrade) if !upgrade.phase.allows_old_server() => {

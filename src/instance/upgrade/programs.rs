@@ -167,7 +167,7 @@ impl Programs<'_> {
         settings
     }
 
-    /// The same, for a server to which the programs log in. Only the system user can reach its socket.
+    /// Like `private_settings`, for a server to which the programs log in. Only the system user can reach its socket.
     pub(super) fn settings_for_logins(&self, layout: &Layout, data: &Path) -> Vec<String> {
         let rules = format!("hba_file={}", self.work.join(HBA).display());
         [self.private_settings(layout, data), vec![rules, "ssl=off".to_owned()]].concat()
@@ -210,7 +210,7 @@ impl Programs<'_> {
     /// Ends the programs and servers that work on the new directories, as after a kill of the command. Their files are
     /// about to be removed, so none is shut down cleanly.
     pub(super) fn end_leftovers(&self) -> Result<(), String> {
-        let (mut pace, patience) = (Pace::up_to(Duration::from_millis(100)), self.deadline.at_most(ENDING));
+        let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(100)), self.deadline.at_most(ENDING));
         loop {
             let left = self.leftovers();
             if left.is_empty() {
@@ -219,7 +219,7 @@ impl Programs<'_> {
             for pid in &left {
                 let _ = ProcessHandle::of(*pid).and_then(|process| process.send(Signal::SIGQUIT));
             }
-            if !pace.step(patience) {
+            if !pace.step(time_limit) {
                 return Err(format!("the processes {left:?} of an earlier attempt do not end; kill them"));
             }
         }
@@ -261,7 +261,7 @@ fn output_since(mut log: File, begin: u64) -> String {
     for from in [begin, length.saturating_sub(PART).max(begin + PART)] {
         let _ = log.seek(SeekFrom::Start(from)).and_then(|_| (&log).take(PART).read_to_end(&mut bytes));
     }
-    String::from_utf8_lossy(&bytes).into_owned()
+    String::from_utf8_lossy_owned(bytes)
 }
 
 /// `initdb` lists each step that has succeeded, and then explains in several lines.

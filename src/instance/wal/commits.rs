@@ -24,7 +24,7 @@ pub fn of_clients_since(instance: &Instance, since: Position, deadline: Deadline
     Ok(usize::try_from(tally.commits).unwrap_or(usize::MAX))
 }
 
-/// The same, and whether one of them has shown not to wait for a standby.
+/// Like `of_clients_since`, and whether one of them has shown not to wait for a standby.
 pub fn tally_since(instance: &Instance, since: Position, deadline: Deadline) -> Result<Tally, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
     let Position { timeline, end } = reach::end_by_files(instance, &control, deadline)?.ok_or("there is no WAL")?;

@@ -47,7 +47,7 @@ impl Writer {
     }
 
     fn put_header(&mut self, rest: u64, flags: u16) {
-        let long = self.at % self.size == 0;
+        let long = self.at.is_multiple_of(self.size);
         let info = flags | if long { 2 } else { 0 } | u16::from(rest > 0);
         let mut header = Vec::new();
         header.extend(0xD110_u16.to_ne_bytes());
@@ -71,7 +71,7 @@ impl Writer {
     }
 
     fn record_of(&mut self, length: u64, rmgr: u8, info: u8) -> u64 {
-        if self.at % PAGE == 0 {
+        if self.at.is_multiple_of(PAGE) {
             self.put_header(0, 0);
         }
         let begin = self.at;
@@ -79,7 +79,7 @@ impl Writer {
         self.before = begin;
         let mut rest = bytes.as_slice();
         while !rest.is_empty() {
-            if self.at % PAGE == 0 {
+            if self.at.is_multiple_of(PAGE) {
                 self.put_header(rest.len() as u64, 0);
             }
             let here = usize::try_from(PAGE - self.at % PAGE).unwrap().min(rest.len());

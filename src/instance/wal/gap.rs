@@ -127,7 +127,7 @@ fn is_encrypted(pages: &mut dyn Pages, segment: u64) -> bool {
 /// received yet: a sender stops at the end of a record or a page (`XLogSendPhysical` in walsender.c).
 fn stop_between(pages: &mut dyn Pages, from: u64, until: u64) -> Option<u64> {
     let mut pages = Before { pages, until, was_passed: from >= until };
-    let begin = if from % PAGE == 0 { first_record(&mut pages, from) } else { Some(from) };
+    let begin = if from.is_multiple_of(PAGE) { first_record(&mut pages, from) } else { Some(from) };
     let end = begin
         .and_then(|begin| end_of_records(&mut pages, begin).or(Some(begin).filter(|begin| *begin >= until)))
         .unwrap_or(from);

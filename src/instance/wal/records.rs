@@ -66,7 +66,7 @@ impl Page {
         let timeline = Timeline(u32::from_ne_bytes(at(&bytes, 4)?));
         let fits = u64::from_ne_bytes(at(&bytes, 8)?) == address && info & !ALL_FLAGS == 0;
         let in_line = timeline >= Timeline(1) && timeline <= youngest;
-        let begins_segment = address % kind.segment_size.max(PAGE) == 0;
+        let begins_segment = address.is_multiple_of(kind.segment_size.max(PAGE));
         if !fits || !in_line || begins_segment != (info & LONG_HEADER != 0) {
             return None;
         }
@@ -87,7 +87,7 @@ impl Page {
 
 /// The length of the header of the page at this address.
 fn header_at(address: u64, segment_size: u64) -> u64 {
-    if address % segment_size.max(PAGE) == 0 { LONG_PAGE_HEADER } else { PAGE_HEADER }
+    if address.is_multiple_of(segment_size.max(PAGE)) { LONG_PAGE_HEADER } else { PAGE_HEADER }
 }
 
 /// Checks the fields that only a segment's first page has.
@@ -150,7 +150,7 @@ pub(super) fn first_record(pages: &mut dyn Pages, address: u64) -> Option<u64> {
 
 /// A record that would begin at the end of a page begins behind the next page's header.
 pub(super) fn content_at(position: u64, segment_size: u64) -> u64 {
-    if position % PAGE == 0 { position + header_at(position, segment_size) } else { position }
+    if position.is_multiple_of(PAGE) { position + header_at(position, segment_size) } else { position }
 }
 
 /// The end of the last complete record in the unbroken sequence from `begin`. `None` when there is none.

@@ -48,7 +48,9 @@ pub fn find(instance: &Instance, control: &ControlData, deadline: Deadline) -> R
 /// A record begins with its length, and a page has its own address; what a recycled segment held before has another.
 fn leaves_segment(pg_wal: &Path, at: Position, segment_size: u64) -> io::Result<bool> {
     let file = match File::open(pg_wal.join(name(at, segment_size)?)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound && at.end.0 % segment_size == 0 => return Ok(false),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && at.end.0.is_multiple_of(segment_size) => {
+            return Ok(false);
+        }
         file => file?,
     };
     let offset = content_at(at.end.0, segment_size) % segment_size;

@@ -18,7 +18,7 @@ use crate::policy::commands::loss::{Loss, Survival};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::election::scores::Scores;
 use crate::policy::failover::forecast::Election;
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::commits;
 use crate::policy::overview::facts::Overview;
@@ -55,7 +55,7 @@ pub(super) struct Arguments {
 /// A loss that could be accepted now.
 struct Plan {
     context: Context,
-    facts: Facts,
+    facts: ClusterFacts,
     loss: Loss,
     promoted: NodeName,
 }
@@ -218,7 +218,7 @@ impl Plan {
         let stop = self.loss.overrulings().find(|it| matches!(it, Overruling::Stop(..)));
         for change in self.loss.overrulings().filter(|it| stop.is_none_or(|stop| stop == *it)) {
             // The record may be all that knows of the lost primary's timeline, whose ID must not be used again.
-            let used = self.facts.overview.durable.highest_timeline();
+            let used = self.facts.overview.records.highest_timeline();
             if let (Overruling::Remove(Stored::Record), Some(timeline)) = (change, used) {
                 record::announce(cluster, timeline, invocation.deadline(5))?;
             }

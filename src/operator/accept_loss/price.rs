@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::instance::portrait;
+use crate::instance::server_status;
 use crate::operator::context::Context;
 use crate::operator::output::Tone;
 use crate::policy::commands::loss::{Beyond, Loss, Survival};
 use crate::policy::election::overruling::Overruling;
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::Finding;
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::Finding;
 use crate::policy::overview::commits;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::overview::unreachable::awaited_source;
@@ -18,7 +18,7 @@ use crate::types::{NodeName, Rejoin, Stored, SyncMode, listed, size};
 
 pub(super) struct Price<'a> {
     context: &'a Context,
-    facts: &'a Facts,
+    facts: &'a ClusterFacts,
     loss: &'a Loss,
     promoted: &'a NodeName,
     last_commit: LastCommit,
@@ -36,7 +36,7 @@ enum LastCommit {
 }
 
 impl<'a> Price<'a> {
-    pub(super) fn of(context: &'a Context, facts: &'a Facts, loss: &'a Loss, promoted: &'a NodeName) -> Self {
+    pub(super) fn of(context: &'a Context, facts: &'a ClusterFacts, loss: &'a Loss, promoted: &'a NodeName) -> Self {
         let of_subscriptions = match loss.covered_by {
             Some(_) => Vec::new(),
             None => warnings_of_loss(&facts.overview, &loss.source, context.deadline(3)),
@@ -72,11 +72,11 @@ impl<'a> Price<'a> {
             }
         }
         match &self.loss.covered_by {
-            Some(claim) => line(
+            Some(sync_record) => line(
                 Tone::Plain,
                 "acknowledged",
                 &format!(
-                    "no synchronous commit is lost, since each is on {claim}; those with synchronous_commit = local or off may be"
+                    "no synchronous commit is lost, since each is on {sync_record}; those with synchronous_commit = local or off may be"
                 ),
             ),
             None => line(
@@ -159,7 +159,7 @@ impl<'a> Price<'a> {
     }
 
     fn way_without_loss(&self) -> Option<String> {
-        let unreadable = &self.facts.overview.durable.unreadable;
+        let unreadable = &self.facts.overview.records.unreadable;
         let is_newer = |it: &Overruling| match it {
             Overruling::Remove(Stored::Ballot(_)) => true,
             Overruling::Remove(entry) => unreadable.iter().any(|(found, _)| found == entry),
@@ -169,7 +169,7 @@ impl<'a> Price<'a> {
             return Some("upgrade pgbaton on all nodes".to_owned());
         }
         let holders = self.holders();
-        let Facts { overview, published, reachability, .. } = self.facts;
+        let ClusterFacts { overview, published, reachability, .. } = self.facts;
         if let Some(node) = awaited_source(overview, published, reachability) {
             return Some(format!("repair the network or firewall of {node}"));
         }
@@ -243,7 +243,7 @@ impl<'a> Price<'a> {
         }
         let away = overview.status.members.iter().filter(|it| it.presence != Presence::Online && !it.is_remote);
         let away: Vec<_> = away.map(|member| &member.name).collect();
-        if !away.is_empty() && away.len() * 2 >= overview.durable.nodes.len() {
+        if !away.is_empty() && away.len() * 2 >= overview.records.nodes.len() {
             let (away, promoted) = (listed(away, " and "), self.promoted);
             warnings.push(format!(
                 "from now on, start {away} only while {promoted} is running, or the old data may be promoted"
@@ -272,10 +272,10 @@ pub(super) fn correct(object: &mut Value, survival: Survival) {
     }
 }
 
-fn last_commit(context: &Context, facts: &Facts, loss: &Loss) -> LastCommit {
+fn last_commit(context: &Context, facts: &ClusterFacts, loss: &Loss) -> LastCommit {
     let overview = &facts.overview;
     let source = Vec::from_iter(overview.status.member(loss.source.as_str()));
-    let asked = ask(overview, &source, &[portrait::LAST_COMMIT.to_owned()], context.deadline(3)).pop();
+    let asked = ask(overview, &source, &[server_status::LAST_COMMIT.to_owned()], context.deadline(3)).pop();
     let Some((_, Ok(answer))) = asked else { return LastCommit::Unknown };
     let time = |column| answer.text(column).filter(|text| !text.is_empty()).map(str::to_owned);
     let replayed = overview.server(&loss.source).and_then(|server| server.replayed);

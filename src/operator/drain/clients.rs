@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::instance::portrait;
+use crate::instance::server_status;
 use crate::operator::absence::{Examined, Resources};
 use crate::operator::change;
 use crate::operator::output::Tone;
@@ -65,7 +65,7 @@ fn serving(resources: &Resources) -> impl Iterator<Item = &Examined> {
 
 /// A server that does not tell is not waited for.
 fn queries(Examined { context, facts, member, .. }: &Examined) -> u64 {
-    let statements = [portrait::BUSY_CLIENTS.to_owned()];
+    let statements = [server_status::BUSY_CLIENTS.to_owned()];
     match ask(&facts.overview, &[member], &statements, context.deadline(2)).pop() {
         Some((_, Ok(answer))) => answer.get("busy").unwrap_or(0),
         Some((_, Err(_))) | None => 0,

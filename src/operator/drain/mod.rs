@@ -24,8 +24,8 @@ use crate::operator::one_at_a_time;
 use crate::operator::one_at_a_time::Repeated;
 use crate::policy::commands::absence::IfPrimary;
 use crate::policy::doctor::node::units;
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Finding, Sheet};
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::{Finding, FindingList};
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::is_spent;
@@ -152,9 +152,9 @@ fn cautions(resources: &Resources) -> Vec<String> {
 /// The check `systemd` of `doctor`. Without systemd it has nothing to tell.
 fn of_systemd(context: &Context, overview: &Overview) -> Vec<Finding> {
     let systemd = doctor::units(overview, context.deadline(5));
-    let mut sheet = Sheet::default();
-    let _ = units(&Facts { systemd, ..Facts::of(overview.clone(), context.program()) }, &mut sheet);
-    sheet.0
+    let mut findings = FindingList::default();
+    let _ = units(&ClusterFacts { systemd, ..ClusterFacts::of(overview.clone(), context.program()) }, &mut findings);
+    findings.0
 }
 
 /// Returns the next primary, if the node has the present one.

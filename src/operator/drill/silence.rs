@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 const BETWEEN_TRIES: Duration = Duration::from_millis(50);
 /// Long enough for TCP to repeat a lost packet.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const TIME_LIMIT: Duration = Duration::from_millis(1500);
 
 /// Tries the machine until it is silent, or this is dropped.
 pub(super) struct Silence(Arc<OnceLock<Instant>>);
@@ -41,6 +41,6 @@ pub(super) fn answering(host: &str, port: u16) -> Option<SocketAddr> {
 }
 
 fn answers(address: &SocketAddr) -> bool {
-    TcpStream::connect_timeout(address, PATIENCE)
+    TcpStream::connect_timeout(address, TIME_LIMIT)
         .map_or_else(|error| error.kind() == ErrorKind::ConnectionRefused, |_| true)
 }

@@ -12,7 +12,7 @@ use super::error::{Exit, Outcome};
 use super::output::Tone;
 use crate::instance::listener::Socket;
 use crate::operator::invocation::Invocation;
-use crate::policy::clients::health::{Facts, Health, Wanted, judge, judge_draining};
+use crate::policy::clients::health::{Health, ServerFacts, Wanted, judge, judge_draining};
 use crate::survey::monitoring::{health_facts, is_draining, is_standby_leader, primary_name};
 use crate::sys::{Deadline, in_time};
 use crate::types::{Role, parse_size};
@@ -95,7 +95,7 @@ impl Arguments {
 struct Check {
     health: Health,
     reason: String,
-    facts: Option<Facts>,
+    facts: Option<ServerFacts>,
 }
 
 impl Check {

@@ -9,7 +9,7 @@ use super::sample::Sample;
 use crate::instance::Instance;
 use crate::operator::context::Context;
 use crate::policy::warnings::{Purpose, Readings};
-use crate::survey::monitoring::forewarnings;
+use crate::survey::monitoring::node_warnings;
 use crate::sys::now;
 use crate::types::Moment;
 
@@ -77,7 +77,7 @@ pub(super) fn compute(context: &Context, instance: Instance) -> Vec<Sample> {
     let mut samples: Vec<_> = counts.iter().map(|(labels, count)| ISSUE.sample(labels, *count)).collect();
     samples.push(KNOWN.sample(&[], issues.is_ok().into()));
     samples.push(TIME.sample(&[], began.0));
-    samples.extend(of_readings(&forewarnings(instance, context.deadline(3)), now().into()));
+    samples.extend(of_readings(&node_warnings(instance, context.deadline(3)), now().into()));
     samples
 }
 

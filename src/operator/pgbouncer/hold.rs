@@ -44,7 +44,7 @@ impl Hold {
         Self::begin_with(context, plan, Whereabouts::Anywhere)
     }
 
-    /// The same, if the next primary will run on another node.
+    /// Like `begin`, if the next primary will run on another node.
     pub(in crate::operator) fn begin_for_move(context: &Context, plan: &PausePlan) -> Result<Option<Self>, Error> {
         Self::begin_with(context, plan, Whereabouts::OldNode)
     }
@@ -119,11 +119,11 @@ fn end_logins(context: &Context, resumer: &mut Resumer, plan: &PausePlan) -> Res
         let _ = pgbouncer::set_min_pool_size(instance, endpoint, 0, Deadline::after(ANSWER));
     }
     let await_one = |target: &Target| {
-        let (mut pace, patience) = (Pace::up_to(BETWEEN_PROBES), Deadline::after(LOGGING_IN));
+        let (mut pace, time_limit) = (Pace::up_to(BETWEEN_PROBES), Deadline::after(LOGGING_IN));
         loop {
             let pooler = pgbouncer::look(instance, &target.endpoint, addresses, Deadline::after(ANSWER))?;
             match pooler.readiness(target) {
-                Readiness::LoggingIn if pace.step(patience) => {}
+                Readiness::LoggingIn if pace.step(time_limit) => {}
                 Readiness::LoggingIn | Readiness::Ready => return Ok(()),
                 Readiness::OwnMinimum(database) => {
                     return Err(format!(

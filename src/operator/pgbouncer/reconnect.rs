@@ -11,17 +11,17 @@ use crate::instance::{Instance, address, pgbouncer};
 use crate::operator::context::Context;
 use crate::operator::invocation::wait_for;
 use crate::parameters::Endpoint;
-use crate::policy::clients::address::{ips, patience};
+use crate::policy::clients::address::{ips, time_limit};
 use crate::policy::clients::pgbouncer::{Access, Database, Pooler, QUICK_RETRY, Repair, Target};
 use crate::sys::{Deadline, Pace, concurrently, each_concurrently};
 
 /// How long the virtual address may take to follow the promotion, unless a cloud moves it.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn after_promotion(context: &Context, instance: &Instance) {
     let Context { cluster, snapshot, definition, .. } = context;
     let parts = cluster::address::of_primary(&snapshot.cib, definition);
-    let (moving, arrival) = (ips(&parts), patience(&parts, PATIENCE));
+    let (moving, arrival) = (ips(&parts), time_limit(&parts, TIME_LIMIT));
     let paused = cluster::pgbouncer::read(cluster, &snapshot.cib.root).pause.map(|it| it.targets).unwrap_or_default();
     let is_paused = |targets: &[Target], endpoint: &Endpoint| targets.iter().any(|it| it.endpoint == *endpoint);
     let look_after = |endpoint: &Endpoint| {
@@ -106,7 +106,7 @@ impl Visit<'_> {
     /// It waits long, since a `KILL` without its `RESUME` would leave the database paused.
     fn repair(&self, database: &Database, repair: Repair) -> Result<(), String> {
         let Visit { instance, endpoint, .. } = self;
-        let done = pgbouncer::repair(instance, endpoint, database, repair, Deadline::after(PATIENCE));
+        let done = pgbouncer::repair(instance, endpoint, database, repair, Deadline::after(TIME_LIMIT));
         let name = &database.name;
         done.map_err(|error| format!("database {name} was not reconnected, and may be paused or disabled: {error}"))?;
         let how = match repair {
@@ -127,7 +127,7 @@ impl Visit<'_> {
             done.map_err(|error| format!("cannot set server_login_retry: {error}"))
         };
         set(QUICK_RETRY)?;
-        std::thread::sleep(usual.min(PATIENCE));
+        std::thread::sleep(usual.min(TIME_LIMIT));
         if self.look().is_ok_and(|it| it.seconds("server_login_retry") != QUICK_RETRY) { Ok(()) } else { set(usual) }
     }
 }

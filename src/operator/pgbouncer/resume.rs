@@ -102,10 +102,10 @@ impl Resumer {
         });
         let mut failed: Vec<_> =
             targets.into_iter().zip(answers).filter_map(|(it, answer)| Some((it, answer.err()?))).collect();
-        let patience = Deadline::after(BUSY_CONSOLE);
+        let time_limit = Deadline::after(BUSY_CONSOLE);
         for (endpoint, resuming) in pending {
             let is_needed = failed.iter().any(|(target, _)| target.endpoint == endpoint);
-            if resuming.has_succeeded(if is_needed { patience } else { Deadline::after(Duration::ZERO) }) {
+            if resuming.has_succeeded(if is_needed { time_limit } else { Deadline::after(Duration::ZERO) }) {
                 failed.retain(|(target, _)| target.endpoint != endpoint);
                 self.lowered.retain(|(it, _)| *it != endpoint);
             }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::arguments::Step;
 use super::run::Run;
-use crate::instance::portrait;
 use crate::instance::restore::{self, State, Wish};
+use crate::instance::server_status;
 use crate::operator::error::{Error, refused};
 use crate::operator::output::Tone;
 use crate::operator::time;
@@ -95,10 +95,10 @@ pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(),
     let overview = run.context.overview(run.context.deadline(5))?;
     check_timeline(run, &overview)?;
     let end = overview.primary().and_then(|it| overview.server(&it.name)).map(|server| server.position.end);
-    if let (Target::Lsn(lsn), Some(end), None) = (target, end, run.arguments.timeline) {
-        if lsn.parse().ok() > Some(end) {
-            return Err(refused(format!("the primary's WAL ends at {end}; correct --lsn")));
-        }
+    if let (Target::Lsn(lsn), Some(end), None) = (target, end, run.arguments.timeline)
+        && lsn.parse().ok() > Some(end)
+    {
+        return Err(refused(format!("the primary's WAL ends at {end}; correct --lsn")));
     }
     check_archive(run, &overview)?;
     warn_of_what_goes_back(run, &overview);
@@ -109,7 +109,7 @@ pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(),
     if parameters.has_other_site() {
         warn(run, "the other site goes back too, once the restore is accepted; do not activate it meanwhile");
     }
-    if let Some(last) = overview.durable.record.map(|record| record.primary).filter(|last| *last != run.node) {
+    if let Some(last) = overview.records.record.map(|record| record.primary).filter(|last| *last != run.node) {
         warn(run, &format!("only this node's old data is kept whole, and {last} may have more"));
     }
     Ok(())
@@ -117,7 +117,7 @@ pub(super) fn compare_with_cluster(run: &Run<'_>, target: &Target) -> Result<(),
 
 fn warn_of_what_goes_back(run: &Run<'_>, overview: &Overview) {
     run.context.out.say("Roles and passwords go back too, also those of replication.");
-    let statements = [portrait::LOGICAL_SLOTS, SCHEDULERS].map(str::to_owned);
+    let statements = [server_status::LOGICAL_SLOTS, SCHEDULERS].map(str::to_owned);
     let asked = ask(overview, &Vec::from_iter(overview.primary()), &statements, run.context.deadline(5)).pop();
     let Some((_, Ok(answer))) = asked else { return };
     let slots = answer.all("logical_slot").join(", ");
@@ -132,7 +132,7 @@ fn warn_of_what_goes_back(run: &Run<'_>, overview: &Overview) {
 
 fn check_timeline(run: &Run<'_>, overview: &Overview) -> Result<(), Error> {
     let Some(wanted) = run.arguments.timeline.map(|number| Timeline(number.get())) else { return Ok(()) };
-    if let Some(last) = overview.durable.highest_timeline().filter(|last| wanted > *last) {
+    if let Some(last) = overview.records.highest_timeline().filter(|last| wanted > *last) {
         return Err(refused(format!("the cluster's last timeline is {last}; correct --timeline")));
     }
     if overview.primary().is_some() && !restore::knows_timeline(&run.instance, wanted) {
@@ -179,7 +179,7 @@ pub(super) fn make_reachable(run: &Run<'_>, target: &Target) {
 pub(super) fn warn_of_early_end(run: &Run<'_>, wish: &Wish) {
     let reached = restore::end_of_recovery(&run.instance).filter(|_| wish.target == Target::Latest);
     let Some((timeline, reached)) = wish.timeline.zip(reached) else { return };
-    if let Some(end) = missed_end(&run.overview.durable, Timeline(timeline), reached) {
+    if let Some(end) = missed_end(&run.overview.records, Timeline(timeline), reached) {
         warn(
             run,
             &format!(

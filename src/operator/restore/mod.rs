@@ -59,7 +59,7 @@ fn recover(run: &Run<'_>, target: Target) -> Outcome {
     let wish = now.wish(&target, command)?;
     let mut restore = Restore::open(&run.instance, Some(&wish), &say).map_err(|why| run.unfinished(why))?;
     run.again()?.refuse_accepted()?;
-    let sources = Sources { command, fetched, record: now.overview.durable.record.as_ref() };
+    let sources = Sources { command, fetched, record: now.overview.records.record.as_ref() };
     let recovered = restore.reach(wish, sources, node).map_err(|why| run.unfinished(why))?;
     ahead::remove_leftovers(&run.instance).map_err(|why| run.unfinished(why))?;
     if let Recovered::Short { last_commit } = recovered {

@@ -30,10 +30,10 @@ pub(super) struct Run<'a> {
 
 /// The highest timeline that any node is known to have created or reserved.
 fn used_timeline(run: &Run<'_>) -> Result<Timeline, Error> {
-    let durable = &run.overview.durable;
+    let records = &run.overview.records;
     let reserved = reserved::highest(&run.context.cluster, run.context.deadline(5))?;
-    let left = durable.final_positions.iter().map(|(_, at, _)| at.timeline).max();
-    let all = [reserved, left, durable.highest_timeline(), promise::promised_timeline(&run.instance)];
+    let left = records.final_positions.iter().map(|(_, at, _)| at.timeline).max();
+    let all = [reserved, left, records.highest_timeline(), promise::promised_timeline(&run.instance)];
     Ok(all.into_iter().flatten().max().unwrap_or(Timeline(1)))
 }
 
@@ -58,7 +58,7 @@ impl<'a> Run<'a> {
     /// The cluster's record, if it is that of this node's restore.
     pub(super) fn accepted(&self) -> Option<Record> {
         let own = self.state.as_ref()?.record.as_ref()?;
-        self.overview.durable.record.clone().filter(|record| record.to_string() == *own)
+        self.overview.records.record.clone().filter(|record| record.to_string() == *own)
     }
 
     /// The holder, if it has replaced the records. Unlike [`Self::accepted`], every node can tell.
@@ -94,7 +94,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn timeline(&self) -> Option<u32> {
-        let last = self.overview.durable.record.as_ref().map(|record| record.history.last().timeline.0);
+        let last = self.overview.records.record.as_ref().map(|record| record.history.last().timeline.0);
         self.arguments.timeline.map(u32::from).or(last)
     }
 
@@ -108,10 +108,10 @@ impl<'a> Run<'a> {
 
     /// Stops the server, and replaces the records.
     pub(super) fn commit(&self, restore: &mut Restore<'_>) -> Result<Record, Error> {
-        let (Context { out, cluster, invocation, .. }, durable) = (&self.context, &self.overview.durable);
+        let (Context { out, cluster, invocation, .. }, records) = (&self.context, &self.overview.records);
         let record = restore.close(used_timeline(self)?, &self.node)?;
         let now = self.again()?;
-        if !now.is_stopped() || now.overview.durable.record != durable.record {
+        if !now.is_stopped() || now.overview.records.record != records.record {
             return Err(refused("the resource was started meanwhile"));
         }
         in_cib::accept(cluster, &now.context.snapshot.cib, &record, now.is_synchronous(), invocation.deadline(10))?;

@@ -48,7 +48,7 @@ impl Found {
     pub(super) fn in_files(server: &Server) -> Result<Self, Error> {
         let values = server.settings(&[names(), vec!["hba_file"]].concat())?;
         let file = values.get("hba_file").map(|path| installation::read(&server.instance, Path::new(path)));
-        let text = String::from_utf8_lossy(&file.transpose().map_err(refused)?.unwrap_or_default()).into_owned();
+        let text = String::from_utf8_lossy_owned(file.transpose().map_err(refused)?.unwrap_or_default());
         let has_option = |rule: &Rule| text.lines().nth(rule.line - 1).is_some_and(|line| line.contains("clientcert="));
         let existing = |rule: Rule| Existing { demands_certificate: rule.method == "cert" || has_option(&rule), rule };
         Ok(Found { values, has_role: false, rules: hba::rules(&text).into_iter().map(existing).collect() })

@@ -142,9 +142,9 @@ fn still_counts(overview: &Overview, node: &NodeName) -> Option<String> {
         return None;
     } else if overview.holds_commits(node) {
         format!("{node} is in the record of synchronous commits")
-    } else if overview.durable.record.as_ref().is_some_and(|record| record.primary == *node) {
+    } else if overview.records.record.as_ref().is_some_and(|record| record.primary == *node) {
         format!("{node} is on record as the last primary")
-    } else if member.is_some() && !overview.durable.lacks.contains_key(node) {
+    } else if member.is_some() && !overview.records.disqualifications.contains_key(node) {
         format!("{node} is not disqualified yet")
     } else {
         return None;

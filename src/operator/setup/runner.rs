@@ -157,7 +157,7 @@ impl Call {
                 print_progress(out, &String::from_utf8_lossy(&said), &mut meter);
             }
             if let Some(status) = status {
-                return Ok((status, String::from_utf8_lossy(&said).into_owned()));
+                return Ok((status, String::from_utf8_lossy_owned(said)));
             }
             if self.deadline.is_some_and(Deadline::has_passed) {
                 group.end(Signal::SIGTERM);

@@ -54,7 +54,8 @@ pub(super) fn retire(server: &Server, runner: &Runner) -> Result<(), Error> {
     keep_from_systemd(server, runner)
 }
 
-/// The same, but it goes on running. An active unit would stop it at a shutdown, and after each restart by the agent.
+/// Like `retire`, but it goes on running. An active unit would stop it at a shutdown, and after each restart by the
+/// agent.
 pub(super) fn release(server: &Server, runner: &Runner) -> Result<(), Error> {
     if let Some(unit) = server.own_service() {
         // systemd removes a unit's `PIDFile`, and a server shuts down when it misses its `postmaster.pid`.

@@ -205,14 +205,14 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
 /// Gives a site that was just released the time to answer, and its last WAL the time to arrive.
 fn await_plan(mut sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result<Activation, Error> {
     let invocation = sites.context.invocation.clone();
-    let patience = || Deadline::after(ARRIVAL.min(arguments.wait));
-    let (mut deadline, mut pace, mut arrived) = (patience(), Pace::up_to(BETWEEN_LOOKS), None);
+    let time_limit = || Deadline::after(ARRIVAL.min(arguments.wait));
+    let (mut deadline, mut pace, mut arrived) = (time_limit(), Pace::up_to(BETWEEN_LOOKS), None);
     loop {
         let servers = sites.overview.servers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
         // Only up to the token, so that a site which still writes does not prolong this.
         let furthest = servers.map(|server| server.position).max().min(token.map(|it| it.checkpoint));
         if furthest > arrived {
-            (deadline, arrived) = (patience(), furthest);
+            (deadline, arrived) = (time_limit(), furthest);
         }
         let can_arrive = sites.other.as_ref().is_ok_and(|it| Some(it.server.position) > token.map(|it| it.checkpoint));
         let may_wait = (can_arrive || arguments.via.is_some()) && !arguments.dry_run;
@@ -231,17 +231,17 @@ fn await_plan(mut sites: Sites, token: Option<Token>, arguments: &Arguments) -> 
 fn put_on_record(Activation { sites, plan, accepted, .. }: &Activation) -> Result<Timeline, Error> {
     let (Context { cluster, invocation, .. }, overview) = (&sites.context, &sites.overview);
     let Plan::TakeOver { announce, record } = plan else {
-        return Ok(Known::of(&overview.durable).timeline().unwrap_or(accepted.timeline));
+        return Ok(Known::of(&overview.records).timeline().unwrap_or(accepted.timeline));
     };
     announce.map_or(Ok(()), |timeline| record::announce(cluster, timeline, invocation.deadline(5)))?;
-    site::adopt(cluster, record, &overview.durable, invocation.deadline(5))?;
-    let lacks = Disqualification::because(Cause::SiteActivated(*accepted), Moment::from(now()));
+    site::adopt(cluster, record, &overview.records, invocation.deadline(5))?;
+    let disqualification = Disqualification::because(Cause::SiteActivated(*accepted), Moment::from(now()));
     for member in &overview.status.members {
         let has_it = standbys(overview).any(|(it, server)| it == member && server.position >= *accepted);
-        if has_it == overview.durable.lacks.contains_key(&member.name) {
-            let lacks = if has_it { None } else { Some(&lacks) };
+        if has_it == overview.records.disqualifications.contains_key(&member.name) {
+            let disqualification = if has_it { None } else { Some(&disqualification) };
             finish(
-                safety_records::begin_writing_disqualification(cluster, &member.name, lacks),
+                safety_records::begin_writing_disqualification(cluster, &member.name, disqualification),
                 invocation.deadline(5),
             )?;
         }
@@ -302,7 +302,7 @@ fn await_primary(context: &Context, wait: Duration) -> Option<Result<NodeName, E
         primary = seen.leader().filter(|it| it.doing.is_none() && !it.has_failed).map(|it| it.name.clone());
         let mut addresses = context.definition.followers.iter().chain(&address);
         elsewhere = addresses.find(|id| !seen.status.others.contains(&(id.to_string(), primary.clone())));
-        if primary.is_some() && elsewhere.is_none() && seen.durable.record.map(|record| record.primary) == primary {
+        if primary.is_some() && elsewhere.is_none() && seen.records.record.map(|record| record.primary) == primary {
             break;
         }
     }
@@ -318,7 +318,7 @@ fn await_primary(context: &Context, wait: Duration) -> Option<Result<NodeName, E
 
 /// Demotes and promotes, so that a site that has used this timeline ID may follow.
 fn go_above(sites: &Sites, theirs: Timeline, arguments: &Arguments) -> Result<(), Error> {
-    let (Sites { context, overview, .. }, known) = (sites, Known::of(&sites.overview.durable));
+    let (Sites { context, overview, .. }, known) = (sites, Known::of(&sites.overview.records));
     let active = overview.leader().zip(known.timeline()).filter(|_| sites.ticket.is_granted);
     let (primary, ours) =
         active.ok_or_else(|| refused_unchanged("--above is for the site that takes writes; run it there"))?;

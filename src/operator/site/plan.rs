@@ -9,7 +9,7 @@ use crate::policy::findings::gate::{self, Operation};
 use crate::policy::instance_state::Activity;
 use crate::policy::overview::facts::{Overview, Server};
 use crate::policy::overview::pacemaker::Member;
-use crate::policy::site::activation::{self, Facts, Plan, Refusal, Token};
+use crate::policy::site::activation::{self, ActivationFacts, Plan, Refusal, Token};
 use crate::policy::site::adoption::{Identity, Known};
 use crate::policy::site::facts::last_heard;
 use crate::survey::overview::ask;
@@ -30,7 +30,7 @@ pub(super) struct Activation {
 
 /// The standbys whose WAL counts, with what their servers say.
 pub(super) fn standbys(overview: &Overview) -> impl Iterator<Item = (&Member, &Server)> {
-    let system = Known::of(&overview.durable).system;
+    let system = Known::of(&overview.records).system;
     let members = overview.status.members.iter();
     let running = members.filter(|it| it.role.is_some() && !it.shows(&Activity::PromotedByHand));
     let answers = running.filter_map(|member| Some((member, overview.server(&member.name)?)));
@@ -63,7 +63,7 @@ pub(super) enum Situation {
 /// a disaster, or where the last primary only resumes: one that needs mending is better than none.
 pub(super) fn check(sites: &Sites, situation: Situation) -> Result<(), Error> {
     let (context, node) = (&sites.context, &best(sites)?.0.name);
-    let resumes = Known::of(&sites.overview.durable).own().is_some();
+    let resumes = Known::of(&sites.overview.records).own().is_some();
     let operation = match situation {
         Situation::Writes => Some(Operation::TakeOver(node)),
         Situation::Released if !resumes => Some(Operation::Activate(node)),
@@ -102,10 +102,10 @@ impl Activation {
         let expected = overview.status.members.iter().filter(|it| overview.is_expected(it));
         let absent = expected.filter(|it| standbys(overview).all(|(standby, _)| standby != *it));
         let absent: Vec<_> = absent.map(|member| member.name.clone()).collect();
-        let facts = Facts {
+        let facts = ActivationFacts {
             token,
             is_lost,
-            known: Known::of(&overview.durable),
+            known: Known::of(&overview.records),
             best: Identity { system: server.system, role: server.role, position: server.position },
             history: &history(&sites, member, server)?,
             is_complete: absent.is_empty(),
@@ -120,9 +120,9 @@ impl Activation {
 
     /// The election would wait for that node. At a site that resumes, WAL that was never acknowledged may not count.
     fn unless_stopped_node_has_more(self) -> Result<Self, Error> {
-        let durable = &self.sites.overview.durable;
+        let records = &self.sites.overview.records;
         let mut left =
-            durable.final_positions.iter().filter(|left| durable.counts(left, None) && self.plan != Plan::Resume);
+            records.final_positions.iter().filter(|left| records.counts(left, None) && self.plan != Plan::Resume);
         let Some((node, at, _)) = left.find(|(node, at, _)| self.absent.contains(node) && *at >= self.accepted) else {
             return Ok(self);
         };
@@ -139,7 +139,7 @@ impl Activation {
         let heard = last_heard(&heard).filter(|heard| heard.theirs.timeline >= ours.timeline);
         let theirs = heard.map(|it| it.theirs).max(other.as_ref().ok().map(|it| it.server.position));
         let missing = theirs.map(|theirs| theirs.end.bytes_beyond(ours.end));
-        let recorded = Known::of(&overview.durable).timeline().filter(|recorded| *recorded > ours.timeline);
+        let recorded = Known::of(&overview.records).timeline().filter(|recorded| *recorded > ours.timeline);
         let lines = [
             Some(match other {
                 Ok(other) => format!(
@@ -170,7 +170,7 @@ impl Activation {
 
 fn history(sites: &Sites, member: &Member, server: &Server) -> Result<History, Error> {
     let (overview, timeline) = (&sites.overview, server.position.timeline);
-    if let Some(record) = overview.durable.record.as_ref().filter(|it| it.history.last().timeline == timeline) {
+    if let Some(record) = overview.records.record.as_ref().filter(|it| it.history.last().timeline == timeline) {
         return Ok(record.history.clone());
     }
     let history = history_by(timeline, |command| {

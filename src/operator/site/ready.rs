@@ -15,14 +15,14 @@ use crate::survey::overview;
 use crate::sys::{Deadline, Pace};
 
 /// How long a busy CIB is waited for: half of the time between a renewal and the expiry in the example.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// booth also asks before each renewal, and gives the ticket up after a failure. So that answer takes only the CIB.
 pub(super) fn run(invocation: &Invocation) -> Outcome {
-    let (patience, mut pace) = (Deadline::after(PATIENCE), Pace::up_to(Duration::from_secs(1)));
+    let (time_limit, mut pace) = (Deadline::after(TIME_LIMIT), Pace::up_to(Duration::from_secs(1)));
     let context = loop {
         match Context::to_look(invocation, invocation.deadline(5)) {
-            Err(error) if error.exit == Exit::CannotTell && pace.step(patience) => {}
+            Err(error) if error.exit == Exit::CannotTell && pace.step(time_limit) => {}
             looked => break looked?.running()?,
         }
     };

@@ -56,7 +56,7 @@ enum Plan {
     HandOver(NodeName),
     /// The other site takes writes already.
     GiveWay,
-    /// The same, and its history replaces this site's.
+    /// Like `GiveWay`, and its history replaces this site's.
     Discard(Record),
     /// There is a ticket, but no primary.
     Revoke,
@@ -103,7 +103,7 @@ fn question(sites: &Sites, plan: &Plan) -> Option<String> {
 }
 
 fn plan(sites: &Sites, arguments: &Arguments) -> Result<Plan, Error> {
-    let (overview, known) = (&sites.overview, Known::of(&sites.overview.durable));
+    let (overview, known) = (&sites.overview, Known::of(&sites.overview.records));
     if let Some(wanted) = arguments.system.filter(|wanted| Some(*wanted) != known.system) {
         return Err(refused_unchanged(format!(
             "this cluster has another database than the one with system identifier {wanted}"
@@ -172,7 +172,7 @@ fn check_stream(sites: &Sites, primary: &Member) -> Result<(), Error> {
 }
 
 fn discard(sites: &Sites, other: &Other) -> Result<Plan, Error> {
-    let (context, known) = (&sites.context, Known::of(&sites.overview.durable));
+    let (context, known) = (&sites.context, Known::of(&sites.overview.records));
     let history =
         with_client(context, |client| client.history(other, context.deadline(3)))?.map_err(refused_unchanged)?;
     match judge(&known, &other.server, &history) {
@@ -194,8 +194,8 @@ fn finish(sites: &Sites, plan: &Plan) -> Result<Option<Token>, Error> {
             return Ok(Some(token));
         }
         Plan::Discard(record) => {
-            let durable = context.again()?.snapshot.cib.durable(&context.cluster)?;
-            site::adopt(&context.cluster, record, &durable, context.deadline(5))?;
+            let records = context.again()?.snapshot.cib.records(&context.cluster)?;
+            site::adopt(&context.cluster, record, &records, context.deadline(5))?;
             out.step("the nodes will be rewound; pgbaton kept list then shows what they have kept aside");
         }
         Plan::GiveWay => out.say("pgbaton status shows whether this site can follow the other."),
@@ -219,7 +219,7 @@ fn await_server(context: &Context, node: &NodeName) {
 fn token(sites: &Sites, node: &NodeName) -> Result<Token, Error> {
     let (context, overview) = (&sites.context, &sites.overview);
     let timelines = overview.servers.iter().filter_map(|(_, answer)| Some(answer.as_ref().ok()?.position.timeline));
-    let (newest, mut token) = (timelines.max().max(Known::of(&overview.durable).timeline()), None);
+    let (newest, mut token) = (timelines.max().max(Known::of(&overview.records).timeline()), None);
     wait_for(Duration::from_secs(1), || {
         let ballots = ballots::read_all(&context.cluster, context.deadline(5))?;
         if let Some(&Ballot::Final(checkpoint, Some(system))) = ballot_of(node, &ballots) {

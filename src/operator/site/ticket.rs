@@ -51,7 +51,7 @@ impl Sites {
             || context.overview(invocation.deadline(5)),
         );
         let overview = overview?;
-        if let Some(why) = complaint(&context.definition.parameters(), &overview.durable.nodes) {
+        if let Some(why) = complaint(&context.definition.parameters(), &overview.records.nodes) {
             return Err(refused_unchanged(why));
         }
         context.permit(&overview, Operation::Ticket).map_err(refused_unchanged)?;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::report::Report;
 use crate::operator::schedule;
 use crate::operator::site;
-use crate::policy::findings::sheet::LastResort;
+use crate::policy::findings::finding::LastResort;
 use crate::policy::findings::views::Found;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::pacemaker::Member;
@@ -18,7 +18,7 @@ pub(super) fn of(report: &Report) -> Value {
         "summary": report.summary(),
         "primary": overview.serving().map(|member| member.name.to_string()),
         "last_promotion_at": report.published.promotion.as_ref().map(|entry| entry.at.to_string()),
-        "system_identifier": overview.durable.record.as_ref().map(|record| record.system.to_string()),
+        "system_identifier": overview.records.record.as_ref().map(|record| record.system.to_string()),
         "quorum": overview.has_status().then_some(status.has_quorum),
         "fencing": status.has_fencing,
         "managed": !status.is_unmanaged,

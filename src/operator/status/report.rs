@@ -11,7 +11,7 @@ use crate::policy::election::rules::Verdict;
 use crate::policy::failover::forecast::{Election, promotes};
 use crate::policy::failover::outlook::recounted;
 use crate::policy::findings::access::{Hindrance, hindrance};
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::views::Found;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::overview::definition::RESTORED_ON;
@@ -184,7 +184,11 @@ impl Report {
 
     /// Whether the primary's zone may be lost; `None` without zones or without a primary.
     pub(super) fn is_zone_protected(&self) -> Option<bool> {
-        Some(self.zones.as_ref()?.protect(&self.overview.leader()?.name, self.overview.durable.claim.claim()))
+        Some(
+            self.zones
+                .as_ref()?
+                .protect(&self.overview.leader()?.name, self.overview.records.sync_record.sync_record()),
+        )
     }
 
     pub(super) fn timeline(&self, member: &Member) -> Option<Timeline> {
@@ -216,7 +220,8 @@ impl Report {
     /// A standby's `sync_state` on the primary. Where that is hidden, the setting and the record may still tell.
     pub(super) fn sync(&self, member: &Member) -> Option<&str> {
         let primary = self.overview.server(&self.overview.primary().filter(|it| *it != member)?.name)?;
-        let is_claimed = self.overview.durable.claim.claim().map(|claim| claim.nodes.contains(&member.name));
+        let is_claimed =
+            self.overview.records.sync_record.sync_record().map(|sync_record| sync_record.nodes.contains(&member.name));
         match primary.senders.iter().find(|(name, _)| member.name.is_named(name)) {
             Some((_, state)) if !state.is_empty() => Some(state),
             _ if primary.standby_names.as_deref() == Some("") => Some("async"),
@@ -249,7 +254,7 @@ pub(super) fn look(invocation: &Invocation, cleans_up: bool) -> Result<(Context,
     let late_admission =
         facts.admission.clone().err().filter(|why| has_answered && why.kind.is_late()).map(String::from);
     let unreached_source = awaited_source(&facts.overview, &facts.published, &facts.reachability).cloned();
-    let Facts { overview, published, replay_lags, scheduled, drain, sites, zones, .. } = facts;
+    let ClusterFacts { overview, published, replay_lags, scheduled, drain, sites, zones, .. } = facts;
     let sites = sites.map(|sites| sites.view);
     Ok((
         context,

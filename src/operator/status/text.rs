@@ -143,7 +143,7 @@ fn unasked(report: &Report) -> Vec<String> {
 fn footer(report: &Report) -> String {
     let overview = &report.overview;
     let places = overview.dependents().into_iter().filter_map(|(id, node)| Some(format!("{id} on {}", node?)));
-    let last = overview.durable.record.as_ref().map(|record| match &report.published.promotion {
+    let last = overview.records.record.as_ref().map(|record| match &report.published.promotion {
         Some(entry) => {
             format!("{} was promoted {} ago ({})", entry.node, span(overview.at.since(entry.at)), entry.how_in_words())
         }
@@ -166,16 +166,21 @@ fn agent_versions(report: &Report) -> Option<String> {
 }
 
 fn details(report: &Report) -> Vec<(&'static str, String)> {
-    let Overview { durable, definition, status, .. } = &report.overview;
+    let Overview { records, definition, status, .. } = &report.overview;
     let parameters: Vec<_> = definition.values.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let mut lines = vec![("parameters", parameters.join(" "))];
-    lines.extend(durable.record.iter().map(|it| {
+    lines.extend(records.record.iter().map(|it| {
         let last = it.history.last();
         ("record", format!("system {}, timeline {} from {} by {}", it.system, last.timeline, last.begin, it.primary))
     }));
-    lines.extend(durable.claim.claim().map(|claim| ("commits", format!("each synchronous one is on {claim}"))));
-    lines.extend(durable.final_positions.iter().map(|(node, at, _)| ("stopped", format!("{node} at {at}"))));
-    lines.extend(durable.lacks.iter().map(|(node, lacks)| ("ruled out", format!("{node}: {lacks}"))));
+    lines.extend(
+        records
+            .sync_record
+            .sync_record()
+            .map(|sync_record| ("commits", format!("each synchronous one is on {sync_record}"))),
+    );
+    lines.extend(records.final_positions.iter().map(|(node, at, _)| ("stopped", format!("{node} at {at}"))));
+    lines.extend(records.disqualifications.iter().map(|(node, lacks)| ("ruled out", format!("{node}: {lacks}"))));
     lines.extend(status.members.iter().map(|member| ("node", node_details(report, member))));
     lines
 }

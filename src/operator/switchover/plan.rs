@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::cluster::preference::Preference;
 use crate::cluster::{scheduler, site};
-use crate::instance::portrait;
+use crate::instance::server_status;
 use crate::operator::context::{Context, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
@@ -146,7 +146,7 @@ impl Plan {
     }
 
     fn receivers_slots(&self, context: &Context) -> Option<String> {
-        let (statements, primary) = ([portrait::RECEIVERS_SLOTS.to_owned()], Vec::from_iter(self.before.leader()));
+        let (statements, primary) = ([server_status::RECEIVERS_SLOTS.to_owned()], Vec::from_iter(self.before.leader()));
         let (from, answer) = ask(&self.before, &primary, &statements, context.deadline(2)).pop()?;
         let slots = answer.ok()?.all("receivers_slot").join(", ");
         (!slots.is_empty()).then(|| {
@@ -160,8 +160,8 @@ impl Plan {
 
     fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {
         let (from, primary) = (&self.from, Vec::from_iter(self.before.leader()));
-        let answer = ask(&self.before, &primary, &portrait::work_statements(), context.deadline(2)).pop();
-        let Some(work) = answer.and_then(|(_, answer)| portrait::work(&answer.ok()?)) else {
+        let answer = ask(&self.before, &primary, &server_status::work_statements(), context.deadline(2)).pop();
+        let Some(work) = answer.and_then(|(_, answer)| server_status::work(&answer.ok()?)) else {
             return vec![Err(format!("backups and transactions on {from} are not known here; that needs pg_monitor"))];
         };
         let counts = [

@@ -110,7 +110,7 @@ impl Run<'_> {
             }
         }
         let (who, why) = (self.context.who(), reason.map(reason_of_switchover));
-        let leaving = before.durable.record.as_ref().map(|record| record.history.last().timeline);
+        let leaving = before.records.record.as_ref().map(|record| record.history.last().timeline);
         self.leave_intent(leaving.map(|leaving| Intent { leaving, until: *until, who, why }).as_ref());
         self.tell(format!(
             "asked Pacemaker to move the primary to {to} (ends by itself at {} UTC)",
@@ -301,7 +301,7 @@ fn events(plan: &Plan, seen: &Overview) -> Vec<String> {
     events.extend(promoting.map(|member| format!("{} is being promoted", member.name)));
     let promoted = seen.leader().filter(|it| it.name != *from && it.doing.is_none() && !it.has_failed);
     events.extend(promoted.map(|member| format!("{} takes writes", member.name)));
-    if let Some(record) = seen.durable.record.as_ref().filter(|now| plan.before.durable.record.as_ref() != Some(now)) {
+    if let Some(record) = seen.records.record.as_ref().filter(|now| plan.before.records.record.as_ref() != Some(now)) {
         let last = record.history.last();
         events.push(format!("timeline {} of {} begins at {}", last.timeline, record.primary, last.begin));
     }

@@ -98,7 +98,7 @@ fn begin(run: &Run<'_>, to: u32) -> Outcome {
     match prepared {
         Ok((upgrade, clients)) => convert(run, upgrade, Outage { began: Instant::now(), clients }, times),
         Err(error) if error.exit == Exit::Refused => {
-            prepare::cancel_if_untouched(&run.instance, run.patience()).unwrap_or_else(|why| run.warn(&why));
+            prepare::cancel_if_untouched(&run.instance, run.time_limit()).unwrap_or_else(|why| run.warn(&why));
             nodes::cancel_on_others(run);
             Err(error)
         }
@@ -215,7 +215,7 @@ fn cancel(run: &Run<'_>) -> Outcome {
             return Err(refused(format!("{why}, cancel on {}", primary.name)));
         }
         run.context.invocation.begin_unasked()?;
-        prepare::cancel_if_untouched(&run.instance, run.patience()).map_err(refused)?;
+        prepare::cancel_if_untouched(&run.instance, run.time_limit()).map_err(refused)?;
         in_cib::end(&run.context.cluster, run.context.deadline(10))?;
         run.context.out.say("no upgrade is unfinished; removing what the nodes may have prepared");
     }

@@ -29,10 +29,10 @@ pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
     let mut facts = findings::from_cib(&run.context.snapshot.cib, run.overview.clone(), run.context.program());
     facts.reachability = findings::reachability(&run.overview, run.context.deadline(5));
     gate::permit(&run.context.judge(&facts), &run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
-    let (durable, abouts) = (&run.overview.durable, change::abouts(&run.context)?);
+    let (records, abouts) = (&run.overview.records, change::abouts(&run.context)?);
     for Member { name, .. } in run.left_out() {
         let has_served = abouts.get(name).is_some_and(|about| about.version.is_some());
-        if has_served || durable.has_final_position(name) || durable.lacks.contains_key(name) {
+        if has_served || records.has_final_position(name) || records.disqualifications.contains_key(name) {
             return Err(refused(format!(
                 "{name} has the old database, which would stay startable, but may run no instance; let it run one, or \
                  remove the node"
@@ -129,8 +129,8 @@ fn hear_others(run: &Run<'_>, step: UpgradeStep, id: u64, done: &str) -> Result<
 fn await_answer(run: &Run<'_>, node: &NodeName, step: UpgradeStep, id: u64) -> Result<Option<String>, Error> {
     let mut outcome = None;
     // A rehearsal takes as long as the schema is large.
-    let patience = if step == UpgradeStep::Check { run.patience().remaining() } else { STEP };
-    run.context.invocation.follow(patience, || {
+    let time_limit = if step == UpgradeStep::Check { run.time_limit().remaining() } else { STEP };
+    run.context.invocation.follow(time_limit, || {
         let answers = in_cib::answers(&run.context.cluster, run.context.deadline(5))?;
         outcome =
             answers.into_iter().find(|(of, it)| of == node && (it.id, it.step) == (id, step)).map(|it| it.1.outcome);
@@ -165,7 +165,7 @@ pub(super) struct Checked {
 /// Has every node try the new version out, and rehearses. It leaves nothing.
 pub(super) fn check(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
     let checked = check_all(run, plan);
-    let removed = prepare::cancel_if_untouched(&run.instance, run.patience());
+    let removed = prepare::cancel_if_untouched(&run.instance, run.time_limit());
     let checked = checked?;
     removed.map(|()| checked).map_err(|why| Exit::Attention.because(why))
 }
@@ -173,7 +173,7 @@ pub(super) fn check(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
 fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
     let (is_primary, out) = (plan.method(&run.node) == Method::Upgrade, run.context.out);
     let here = |why| refused(format!("{} refuses: {why}", run.node));
-    let tried = prepare::try_out(&run.instance, plan, plan.method(&run.node), run.patience()).map_err(here)?;
+    let tried = prepare::try_out(&run.instance, plan, plan.method(&run.node), run.time_limit()).map_err(here)?;
     let mut cautions = checks::cautions(&tried.database, plan);
     cautions.extend(checks::of_unknown_settings(&tried.unknown, plan));
     if !prepare::has_room_for_copy(&run.instance, &tried.upgrade) {
@@ -205,7 +205,7 @@ fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
 /// Has every node make ready for the new paths. Returns this node's marker.
 pub(super) fn prepare(run: &Run<'_>, plan: &Plan) -> Result<Upgrade, Error> {
     ask_others(run, plan, UpgradeStep::Prepare, "is ready")?;
-    let ready = prepare::make_ready(&run.instance, plan, plan.method(&run.node), run.patience());
+    let ready = prepare::make_ready(&run.instance, plan, plan.method(&run.node), run.time_limit());
     ready.map_err(|why| refused(format!("{} refuses: {why}", run.node)))
 }
 

@@ -30,10 +30,10 @@ fn state(run: &Run<'_>, upgrade: &Upgrade, stage: Stage) -> Unfinished {
 
 /// Holds the clients, and has Pacemaker stop all instances. After a refusal nothing was stopped.
 pub(super) fn begin(run: &Run<'_>, upgrade: &mut Upgrade, pausing: Pausing) -> Result<Option<Hold>, Error> {
-    if upgrade.method == Method::Upgrade {
-        if let Err(error) = database::make_checkpoints(&run.instance, run.patience()) {
-            run.warn(&format!("no checkpoint before the stop, so that may take longer: {error}"));
-        }
+    if upgrade.method == Method::Upgrade
+        && let Err(error) = database::make_checkpoints(&run.instance, run.time_limit())
+    {
+        run.warn(&format!("no checkpoint before the stop, so that may take longer: {error}"));
     }
     change::settled(&run.context)?;
     let now = run.again()?;
@@ -95,7 +95,7 @@ pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted,
         (other_sites_system(run, upgrade.plan.new.major).map_err(|why| run.unfinished(why))?, NodeName::other_site())
     };
     let now = run.again().map_err(|why| run.unfinished(why))?;
-    if !is_stopped(&now) || now.overview.durable.record != stopped.overview.durable.record {
+    if !is_stopped(&now) || now.overview.records.record != stopped.overview.records.record {
         return Err(run.unfinished("the resource was started meanwhile, or a node waits for fencing"));
     }
     let record = Record { system, primary, history: History::of_first(Timeline(1)) };
@@ -117,12 +117,12 @@ pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted,
 fn keeps_unlogged(run: &Run<'_>, upgrade: &Upgrade) -> bool {
     let new = with_layout(&run.instance, &upgrade.plan.new);
     run.context.definition.parameters().unlogged() != Ok(UnloggedData::Discard)
-        && unlogged::has_relations(&new, run.patience()).unwrap_or(true)
+        && unlogged::has_relations(&new, run.time_limit()).unwrap_or(true)
 }
 
 fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, String> {
     let was_last_primary = |timeline| {
-        let is_so = has_last_commits(&run.overview.durable, &run.node, timeline);
+        let is_so = has_last_commits(&run.overview.records, &run.node, timeline);
         if is_so { Ok(()) } else { Err("another node has been promoted meanwhile".to_owned()) }
     };
     if upgrade.phase == Phase::Upgraded {
@@ -191,7 +191,7 @@ pub(super) fn start_other_version(
 /// Makes this node as it was, and lets the instances start with the old paths.
 pub(super) fn go_back(run: &Run<'_>) -> Result<held::Started, Error> {
     let context = &run.context;
-    if prepare::cancel(&run.instance, run.patience()).map_err(|why| run.unfinished(why))? {
+    if prepare::cancel(&run.instance, run.time_limit()).map_err(|why| run.unfinished(why))? {
         let left = run.upgrade.as_ref().map(prepare::directories_in_use).unwrap_or_default();
         if left.is_empty() {
             context.out.step("the old data is as it was, and the new directories are removed");

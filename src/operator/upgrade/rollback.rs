@@ -16,7 +16,7 @@ use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::upgrade::checks::KEEPS_LOGICAL_REPLICATION;
 use crate::policy::upgrade::plan::{Layout, Plan};
 use crate::policy::upgrade::progress::{self, Stage, Unfinished};
-use crate::policy::upgrade::rollback::{self as rules, Facts, Loss, Refusal, WayBack};
+use crate::policy::upgrade::rollback::{self as rules, Loss, Refusal, RollbackFacts, WayBack};
 use crate::survey::overview;
 use crate::types::{KeptVersion, Moment, NodeName, Record, Role, Timeline};
 
@@ -134,13 +134,13 @@ fn is_held(run: &Run<'_>) -> bool {
     in_cib::is_held(&run.context.cluster, &run.context.snapshot.cib)
 }
 
-fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<'a>, Error> {
-    let (status, durable) = (&run.overview.status, &run.overview.durable);
-    let record = durable.record.as_ref().ok_or_else(|| refused("the new version's record is missing in the CIB"))?;
+fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<RollbackFacts<'a>, Error> {
+    let (status, records) = (&run.overview.status, &run.overview.records);
+    let record = records.record.as_ref().ok_or_else(|| refused("the new version's record is missing in the CIB"))?;
     let promoted = status.members.iter().find(|it| it.role == Some(Role::Primary));
     let last_primary = promoted.map_or(&record.primary, |member| &member.name);
-    let stopped_on = durable.final_positions.iter().filter(|it| durable.counts(it, None)).map(|(_, at, _)| at.timeline);
-    let timelines = stopped_on.chain(durable.highest_timeline()).chain(promoted.map(|_| Timeline(2)));
+    let stopped_on = records.final_positions.iter().filter(|it| records.counts(it, None)).map(|(_, at, _)| at.timeline);
+    let timelines = stopped_on.chain(records.highest_timeline()).chain(promoted.map(|_| Timeline(2)));
 
     let old_data = rollback::whole_old_data(plan).map_err(refused)?;
     // Any start with the new paths would have renamed it.
@@ -149,7 +149,7 @@ fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<
     let has_never_run = run.stage() == Some(Stage::Committed) && is_held(run) && is_in_place && timeline == Timeline(1);
     // A standby links only from a primary.
     let unlinked = if timeline == Timeline(1) { plan.linker.as_deref() } else { None };
-    Ok(Facts {
+    Ok(RollbackFacts {
         here: &run.node,
         was_released: !has_never_run,
         last_primary,
@@ -200,11 +200,12 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
     }
     say(&format!("each node keeps what it has of PostgreSQL {to} aside, and takes its old data back or is cloned"));
     let has_copy = |it: &&Member| it.role.is_some() && !rules::is_empty(it);
-    if let Some(Member { name, .. }) = run.overview.status.members.iter().find(has_copy) {
-        if loss == Loss::AllSinceCommit && !has_primary {
-            let program = run.context.program();
-            run.warn(&format!("{name} has a copy of the new database; to go on with that, see {program} explain"));
-        }
+    if let Some(Member { name, .. }) = run.overview.status.members.iter().find(has_copy)
+        && loss == Loss::AllSinceCommit
+        && !has_primary
+    {
+        let program = run.context.program();
+        run.warn(&format!("{name} has a copy of the new database; to go on with that, see {program} explain"));
     }
     let directory = rollback::whole_old_data(plan).ok().flatten();
     let own = directory.and_then(|it| rollback::end_of(&run.instance, plan, &it, run.context.deadline(60)));

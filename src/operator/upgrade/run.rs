@@ -16,7 +16,7 @@ use crate::operator::output::Tone;
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::policy::upgrade::progress::{Facts, Stage, UPGRADE, Unfinished};
+use crate::policy::upgrade::progress::{Stage, UPGRADE, Unfinished, UpgradeFacts};
 use crate::policy::upgrade::rollback::WayBack;
 use crate::sys::Deadline;
 use crate::types::NodeName;
@@ -61,9 +61,9 @@ impl<'a> Run<'a> {
         Self::look(&self.context.invocation, self.arguments)
     }
 
-    pub(super) fn facts(&self) -> Facts<'_> {
+    pub(super) fn facts(&self) -> UpgradeFacts<'_> {
         let its_node = self.unfinished.as_ref().and_then(|it| self.overview.status.member(it.node.as_str()));
-        Facts {
+        UpgradeFacts {
             here: &self.node,
             unfinished: self.unfinished.as_ref(),
             is_its_node_present: its_node.is_some_and(|member| member.presence != Presence::Offline),
@@ -97,7 +97,7 @@ impl<'a> Run<'a> {
     }
 
     /// For work on this node, which an administrator watches.
-    pub(super) fn patience(&self) -> Deadline {
+    pub(super) fn time_limit(&self) -> Deadline {
         Deadline::after(self.arguments.wait.max(Duration::from_secs(600)))
     }
 

@@ -68,7 +68,7 @@ mod tests {
     fn only_the_marks_of_the_predecessors_placeholders_are_doubted() {
         let file = |number: u32| HistoryFile {
             timeline: Timeline(number),
-            is_placeholder: number % 2 == 0,
+            is_placeholder: number.is_multiple_of(2),
             is_done: number <= 5,
         };
         let files: Vec<_> = (2..=8).map(file).collect();

@@ -48,8 +48,8 @@ pub fn is_due_on_record(before: &Overview, now: &Overview, node: &NodeName) -> b
     let Some(primary) = now.leader().or(before.leader()) else { return false };
     // A standby of the primary's own zone, while there is no other.
     let stands_in = commits::mode(now) == Ok(SyncMode::On)
-        && now.durable.ranks.get(node) != Some(&Rank::Excluded)
-        && now.durable.claim.claim().is_some_and(|claim| claim.copies == 1);
+        && now.records.ranks.get(node) != Some(&Rank::Excluded)
+        && now.records.sync_record.sync_record().is_some_and(|sync_record| sync_record.copies == 1);
     before.holds_commits(node)
         && !now.holds_commits(node)
         && (is_meant_to_confirm(now, &primary.name, node) || stands_in)
@@ -60,16 +60,16 @@ mod tests {
     use super::Comeback::{Awaited, Done, Prevented};
     use super::*;
     use crate::policy::overview::sample::{Change, changed, node, server, stop, two_of_three};
-    use crate::types::{Claim, Recorded, SystemId};
+    use crate::types::{Recorded, SyncRecord, SystemId};
 
     #[test]
     fn only_what_can_come_is_awaited() {
         let sync: Change = |it| drop(it.definition.values.insert("sync".into(), "on".into()));
         let dropped: Change = |it| {
-            it.durable.claim =
-                Recorded::Claim(SystemId(7), Claim { copies: 2, nodes: ["srv1", "srv3"].map(node).into() });
+            it.records.sync_record =
+                Recorded::Present(SystemId(7), SyncRecord { copies: 2, nodes: ["srv1", "srv3"].map(node).into() });
         };
-        let excluded: Change = |it| it.durable.ranks.extend([(node("srv2"), Rank::Excluded)]);
+        let excluded: Change = |it| it.records.ranks.extend([(node("srv2"), Rank::Excluded)]);
         let behind: Change = |it| server(it, 1).replayed = Some(Lsn(1));
         let no_score: Change = |it| it.status.members[1].score = None;
         let table: &[(&[Change], Comeback)] = &[

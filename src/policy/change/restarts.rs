@@ -37,7 +37,7 @@ pub struct Wish {
 pub enum Manner {
     /// As the standby that it is.
     Standby,
-    /// The same, once it has replayed the primary's lower values.
+    /// Like `Standby`, once it has replayed the primary's lower values.
     StandbyAfterPrimary,
     /// By its demotion.
     Switchover,
@@ -106,9 +106,9 @@ mod tests {
             for (name, pair) in ["x", "y"].map(str::to_owned).into_iter().zip(text.split(' ')) {
                 let pair: u32 = pair.parse().unwrap();
                 about.sizes.insert(name.clone(), (pair / 10).to_string());
-                about
-                    .pending
-                    .extend((pair % 11 != 0).then_some(Pending { name, values: Some((pair / 10, pair % 10)) }));
+                about.pending.extend(
+                    (!pair.is_multiple_of(11)).then_some(Pending { name, values: Some((pair / 10, pair % 10)) }),
+                );
             }
             about
         });

@@ -150,7 +150,7 @@ pub fn ips<'a>(parts: impl IntoIterator<Item = &'a Part>) -> Vec<IpAddr> {
 }
 
 /// Rule 4: how long to wait for these parts, if `usual` is enough for an address that moves by ARP.
-pub fn patience(parts: &[Part], usual: Duration) -> Duration {
+pub fn time_limit(parts: &[Part], usual: Duration) -> Duration {
     if parts.iter().any(|part| part.kind.is_of_cloud()) { usual + CLOUD_MOVE } else { usual }
 }
 
@@ -218,7 +218,7 @@ mod tests {
     fn only_a_cloud_gets_more_time() {
         let (plain, cloud) = ([part("IPaddr2", "ip", "192.0.2.100").unwrap()], [part("azure-lb", "", "").unwrap()]);
         let usual = Duration::from_secs(30);
-        assert_eq!([patience(&plain, usual), patience(&cloud, usual)], [usual, CLOUD_PAUSE]);
+        assert_eq!([time_limit(&plain, usual), time_limit(&cloud, usual)], [usual, CLOUD_PAUSE]);
         assert_eq!([outlasts_pause(&plain, usual), outlasts_pause(&cloud, CLOUD_PAUSE)], [None, None]);
         assert!(outlasts_pause(&cloud, usual).unwrap().contains("azure-lb may take a minute"));
     }

@@ -75,7 +75,7 @@ impl Replication {
 
 /// What is known of a server that runs. An error says why something is unknown.
 #[derive(Clone, Debug)]
-pub struct Facts {
+pub struct ServerFacts {
     /// Its role.
     pub role: Role,
     /// Whether it takes writes although the cluster has not promoted it.
@@ -102,8 +102,8 @@ pub enum Health {
 }
 
 /// The result, with its reason. Words of a server come only after a colon.
-pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
-    let Facts { role, is_unmanaged, lag, unfit, replication, quorum } = facts;
+pub fn judge(wanted: &Wanted, facts: &ServerFacts) -> (Health, String) {
+    let ServerFacts { role, is_unmanaged, lag, unfit, replication, quorum } = facts;
     let unfit = unfit.filter(|_| !wanted.accepts_unfit);
     let (health, detail) = match (quorum, (lag, wanted.max_lag), replication) {
         _ if wanted.role.is_some_and(|wanted| wanted != *role) => return (Health::OtherRole, role.to_string()),
@@ -126,8 +126,9 @@ pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
     (health, format!("{role}, {detail}"))
 }
 
-/// The same for a server that is about to be stopped. One that was promoted meanwhile will not be, and has all clients.
-pub fn judge_draining(wanted: &Wanted, facts: &Facts) -> (Health, String) {
+/// Like `judge`, for a server that is about to be stopped. One that was promoted meanwhile will not be, and has all
+/// clients.
+pub fn judge_draining(wanted: &Wanted, facts: &ServerFacts) -> (Health, String) {
     match facts.role {
         Role::Standby => (Health::OtherRole, "standby, being drained".to_owned()),
         Role::Primary => judge(wanted, facts),
@@ -141,7 +142,7 @@ mod tests {
 
     #[test]
     fn what_is_wanted_must_be_known_and_true() {
-        let primary = || Facts {
+        let primary = || ServerFacts {
             role: Role::Primary,
             is_unmanaged: false,
             lag: None,
@@ -149,10 +150,10 @@ mod tests {
             replication: None,
             quorum: None,
         };
-        let standby = |lag| Facts { role: Role::Standby, lag: Some(lag), ..primary() };
-        let replicated = |how| Facts { replication: Some(how), ..standby(Ok(0)) };
-        let unfit = |why| Facts { unfit: Some(why), ..standby(Ok(0)) };
-        let voted = |quorum| Facts { quorum: Some(quorum), ..primary() };
+        let standby = |lag| ServerFacts { role: Role::Standby, lag: Some(lag), ..primary() };
+        let replicated = |how| ServerFacts { replication: Some(how), ..standby(Ok(0)) };
+        let unfit = |why| ServerFacts { unfit: Some(why), ..standby(Ok(0)) };
+        let voted = |quorum| ServerFacts { quorum: Some(quorum), ..primary() };
         let (any, why) = (Wanted::default(), || "why".to_owned());
         let (writes, near) = (Wanted { role: Some(Role::Primary), ..any }, Wanted { max_lag: Some(9), ..any });
         let (sync, quorate) = (Wanted { replication: Some(Replication::Sync), ..any }, Wanted { quorum: true, ..any });
@@ -160,7 +161,7 @@ mod tests {
             (writes, primary(), Up, "primary"),
             (writes, standby(Ok(0)), OtherRole, "standby"),
             (any, standby(Err(why())), Up, "standby, lag unknown: why"),
-            (any, Facts { is_unmanaged: true, ..primary() }, Down, "primary, not promoted by the cluster"),
+            (any, ServerFacts { is_unmanaged: true, ..primary() }, Down, "primary, not promoted by the cluster"),
             (near, primary(), Up, "primary"),
             (near, standby(Ok(9)), Up, "standby, lag 9 B"),
             (near, standby(Ok(10)), Down, "standby, lag 10 B is above 9 B"),

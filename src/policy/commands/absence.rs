@@ -14,7 +14,7 @@
 
 use super::switchover::{self, choose_target, movable_primary};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
-use crate::policy::findings::facts::Facts;
+use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::gate::{self, Forbidden, Operation};
 use crate::policy::findings::views::Findings;
 use crate::policy::instance_state::Activity;
@@ -70,7 +70,7 @@ pub enum Refusal {
 /// One resource, and the node that is to leave or has returned.
 #[derive(Clone, Copy, Debug)]
 pub struct Absence<'a> {
-    pub facts: &'a Facts,
+    pub facts: &'a ClusterFacts,
     pub findings: &'a Findings,
     pub member: &'a Member,
 }
@@ -172,7 +172,7 @@ impl Absence<'_> {
             return None;
         }
         let Some(primary) = overview.leader() else { return Some("there is no primary".to_owned()) };
-        if overview.durable.lacks.contains_key(node) {
+        if overview.records.disqualifications.contains_key(node) {
             Some(format!("{node} is still disqualified"))
         } else if !is_delayed && !member.score.is_some_and(Score::allows_promotion) {
             Some(format!("{node} has no promotion score yet"))
@@ -204,11 +204,11 @@ mod tests {
     const STRICT: Change = |it| drop(it.definition.values.insert("sync".into(), "strict".into()));
     const TWO_NODES: Change = |it| drop(it.status.members.pop());
 
-    fn facts(changes: &[Change]) -> Facts {
-        Facts::of(changed(changes), "pgbaton".to_owned())
+    fn facts(changes: &[Change]) -> ClusterFacts {
+        ClusterFacts::of(changed(changes), "pgbaton".to_owned())
     }
 
-    fn verdict(facts: &Facts, index: usize, remains: Remains, if_primary: IfPrimary) -> String {
+    fn verdict(facts: &ClusterFacts, index: usize, remains: Remains, if_primary: IfPrimary) -> String {
         let absence = Absence { facts, findings: &Findings::of(facts), member: &facts.overview.status.members[index] };
         match absence.permit(remains, if_primary) {
             Ok(warnings) => format!("yes {warnings:?}"),
@@ -254,8 +254,10 @@ mod tests {
 
     #[test]
     fn neither_a_drain_nor_a_drill_empties_unlogged_tables() {
-        let facts =
-            Facts { planned_move: Some(crate::policy::findings::planned_move::tests::with_unlogged()), ..facts(&[]) };
+        let facts = ClusterFacts {
+            planned_move: Some(crate::policy::findings::planned_move::tests::with_unlogged()),
+            ..facts(&[])
+        };
         for if_primary in [IfPrimary::SwitchOver, IfPrimary::FailOver] {
             assert!(verdict(&facts, 0, Remains::Primary, if_primary).ends_with("[unlogged]"));
             assert_eq!(verdict(&facts, 1, Remains::Primary, if_primary), "yes []");
@@ -289,7 +291,7 @@ mod tests {
             (&[drained, rebooting], "srv3 is drained"),
         ] {
             let drain = Drain { node: node("srv3"), since: Moment(7), by: "root@srv1".to_owned() };
-            let facts = Facts { drain: Some(drain), ..facts(changes) };
+            let facts = ClusterFacts { drain: Some(drain), ..facts(changes) };
             let other = verdict(&facts, 1, Remains::Primary, IfPrimary::SwitchOver);
             assert!(other.contains(words) && other.ends_with("next: pgbaton node return srv3"), "{other}");
             assert_eq!(verdict(&facts, 2, Remains::Primary, IfPrimary::SwitchOver), "yes []");
@@ -302,7 +304,7 @@ mod tests {
         let far_back: Change = |it| server(it, 1).replayed = Some(Lsn(1));
         let disqualified: Change = |it| {
             let lacks = Disqualification { from: None, since: String::new(), why: String::new() };
-            it.durable.lacks.insert(node("srv2"), lacks);
+            it.records.disqualifications.insert(node("srv2"), lacks);
         };
         let rows: &[(&[Change], Option<&str>)] = &[
             (&[], None),
@@ -316,7 +318,7 @@ mod tests {
             (&[unscored], Some("no promotion score")),
             (&[STRICT], Some("synchronous commits")),
             (&[STRICT, two_of_three], None),
-            (&[STRICT, |it| _ = it.durable.ranks.insert(node("srv2"), crate::types::Rank::Excluded)], None),
+            (&[STRICT, |it| _ = it.records.ranks.insert(node("srv2"), crate::types::Rank::Excluded)], None),
         ];
         for (changes, expected) in rows {
             let facts = &facts(changes);

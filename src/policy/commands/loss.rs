@@ -17,7 +17,7 @@ use crate::policy::instance_state::Activity;
 use crate::policy::overview::facts::{Overview, Published};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::reachability::Reachability;
-use crate::types::{Ballot, Claim, Lsn, NodeName, Position, Recorded, Score, Stored, Vote, listed};
+use crate::types::{Ballot, Lsn, NodeName, Position, Recorded, Score, Stored, SyncRecord, Vote, listed};
 
 /// A way to a primary, and its price.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct Loss {
     /// The nodes that have more, or may have.
     pub given_up: Vec<(NodeName, Beyond)>,
     /// The record by which no acknowledged commit is lost.
-    pub covered_by: Option<Claim>,
+    pub covered_by: Option<SyncRecord>,
     /// The facts once all refusals are overruled.
     pub afterwards: (Overview, Published),
 }
@@ -127,10 +127,10 @@ impl Loss {
                 return Err(Refusal::Stands(words));
             };
             // An instance that has just been started will tell for itself.
-            if let Overruling::GiveUp(node, _) = &overruling {
-                if election.unknown().contains(&node) {
-                    return Err(Refusal::UnknownPosition(node.to_string()));
-                }
+            if let Overruling::GiveUp(node, _) = &overruling
+                && election.unknown().contains(&node)
+            {
+                return Err(Refusal::UnknownPosition(node.to_string()));
             }
             suppose(&overruling, &mut now.0, &mut now.1);
             refusals.push((words, overruling));
@@ -154,7 +154,7 @@ impl Loss {
 
     /// What has survived, by where the new primary's timeline begins. `None` until that is on record.
     pub fn survival(&self, before: &Overview, now: &Overview) -> Option<Survival> {
-        let (earlier, record) = (before.durable.record.as_ref(), now.durable.record.as_ref()?);
+        let (earlier, record) = (before.records.record.as_ref(), now.records.record.as_ref()?);
         if earlier == Some(record) || now.leader()?.name != record.primary {
             return None;
         }
@@ -167,7 +167,7 @@ impl Loss {
         let has_all = |(node, beyond): &(NodeName, Beyond)| {
             // If no other node could bring that WAL, this one has voted, and the election has kept all of it.
             let is_back = now.status.member(node.as_str()).is_some_and(|it| it.role.is_some());
-            let was_fetched = is_back && self.given_up.len() == 1 && before.durable.has_final_position(node);
+            let was_fetched = is_back && self.given_up.len() == 1 && before.records.has_final_position(node);
             let has_brought_it = match beyond {
                 Beyond::Until(until) => *until <= fork && (*node == record.primary || was_fetched),
                 Beyond::Unknown => *node == record.primary,
@@ -204,22 +204,22 @@ impl Loss {
     }
 
     fn holders(&self, before: &Overview, published: &Published) -> Vec<(NodeName, Beyond)> {
-        let (election, durable) = (Election::new(before, published, &[]), &before.durable);
+        let (election, records) = (Election::new(before, published, &[]), &before.records);
         let leaves_timelines = matches!(election.vote(&self.source), Vote::Fork(_));
-        let mut left = final_positions(&published.ballots, durable, || None);
-        left.extend(durable.given_up.clone());
+        let mut left = final_positions(&published.ballots, records, || None);
+        left.extend(records.given_up.clone());
         for overruling in self.overrulings() {
             if let Overruling::GiveUp(node, until) = overruling {
                 left.push((node.clone(), *until));
             }
         }
-        let last_primary = durable.record.as_ref().map(|record| &record.primary);
+        let last_primary = records.record.as_ref().map(|record| &record.primary);
         let written = known_end_of_last_primary(before, &election, &left);
         let beyond = |member: &Member| {
             let stopped_at = left.iter().filter(|(node, _)| *node == member.name).map(|(_, at)| end_after(*at)).max();
             let vote = election.vote(&member.name);
             let written = written.filter(|_| last_primary == Some(&member.name) && vote != Vote::Void);
-            let confirmed = durable.confirmed.get(&member.name).copied();
+            let confirmed = records.confirmed.get(&member.name).copied();
             match (&vote, vote.at_least().max(stopped_at).max(confirmed).max(written)) {
                 (Vote::Fork(_), _) => Some(Beyond::OwnTimeline),
                 _ if leaves_timelines => Some(Beyond::Unknown),
@@ -232,8 +232,8 @@ impl Loss {
         // A constraint may keep the instance off the very node that has the missing WAL.
         let has_had_data = |node: &NodeName| {
             left.iter().any(|(of, _)| of == node)
-                || durable.record.as_ref().is_some_and(|record| record.primary == *node)
-                || durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node))
+                || records.record.as_ref().is_some_and(|record| record.primary == *node)
+                || records.sync_record.sync_record().is_some_and(|sync_record| sync_record.nodes.contains(node))
         };
         let may_hold = |it: &&Member| it.name != self.source && (before.is_expected(it) || has_had_data(&it.name));
         let others = before.status.members.iter().filter(may_hold);
@@ -241,13 +241,13 @@ impl Loss {
     }
 
     /// Any other overruling means that the record is not covered, or may be an old copy.
-    fn cover(&self, before: &Overview) -> Option<Claim> {
-        let durable = &before.durable;
+    fn cover(&self, before: &Overview) -> Option<SyncRecord> {
+        let records = &before.records;
         let keeps_records = self.overrulings().all(|it| matches!(it, Overruling::GiveUp(..) | Overruling::Stop(..)));
-        let has_confirmed = durable.confirmed.values().all(|confirmed| *confirmed <= self.survives);
+        let has_confirmed = records.confirmed.values().all(|confirmed| *confirmed <= self.survives);
         let has_fork = self.given_up.iter().any(|(_, beyond)| *beyond == Beyond::OwnTimeline);
-        let recorded = durable.claim.for_system(|| before.server(&self.source).map(|server| server.system));
-        recorded.claim().filter(|_| keeps_records && has_confirmed && !has_fork).cloned()
+        let recorded = records.sync_record.for_system(|| before.server(&self.source).map(|server| server.system));
+        recorded.sync_record().filter(|_| keeps_records && has_confirmed && !has_fork).cloned()
     }
 }
 
@@ -257,9 +257,9 @@ fn known_end_of_last_primary(
     election: &Election<'_>,
     left: &[(NodeName, Position)],
 ) -> Option<Position> {
-    let last = overview.durable.record.as_ref()?.history.last();
+    let last = overview.records.record.as_ref()?.history.last();
     let mut known = vec![Position { timeline: last.timeline, end: last.begin }];
-    known.extend(overview.durable.lacks.values().filter_map(|lacks| lacks.from));
+    known.extend(overview.records.disqualifications.values().filter_map(|lacks| lacks.from));
     known.extend(left.iter().map(|(_, at)| end_after(*at)));
     known.extend(election.voters.iter().filter_map(|node| election.vote(node).at_least()));
     known.into_iter().filter(|position| position.timeline == last.timeline).max()
@@ -305,8 +305,8 @@ fn best_verdict(election: &Election<'_>, wished: Option<&NodeName>) -> Result<(N
 /// on a timeline that neither the record nor a reservation knows.
 fn with_forks(overview: &Overview, published: &Published) -> Published {
     let mut published = published.clone();
-    let Some(record) = &overview.durable.record else { return published };
-    let reserved: Vec<_> = published.witnessed.values().copied().chain(overview.durable.announced).collect();
+    let Some(record) = &overview.records.record else { return published };
+    let reserved: Vec<_> = published.witnessed.values().copied().chain(overview.records.announced).collect();
     for member in overview.status.members.iter().filter(|member| member.shows(&Activity::NotToBePromoted)) {
         let Some(timeline) = overview.server(&member.name).map(|server| server.position.timeline) else { continue };
         let has_voted = vote_of(&member.name, &published.ballots) != Vote::Silent;
@@ -331,12 +331,12 @@ fn without_damaged(overview: &Overview, published: &Published) -> Overview {
 
 /// Makes the change in a copy of the facts.
 fn suppose(overruling: &Overruling, overview: &mut Overview, published: &mut Published) {
-    let durable = &mut overview.durable;
+    let records = &mut overview.records;
     match overruling {
         Overruling::GiveUp(node, until) => {
-            durable.final_positions.retain(|(of, ..)| of != node);
-            durable.confirmed.remove(node);
-            durable.given_up.insert(node.clone(), *until);
+            records.final_positions.retain(|(of, ..)| of != node);
+            records.confirmed.remove(node);
+            records.given_up.insert(node.clone(), *until);
         }
         Overruling::Stop(node, until) => {
             for member in overview.status.members.iter_mut().filter(|member| member.name == *node) {
@@ -345,15 +345,15 @@ fn suppose(overruling: &Overruling, overview: &mut Overview, published: &mut Pub
             published.ballots.retain(|(of, _)| of != node);
             published.ballots.push((node.clone(), Ballot::Final(last_before(*until), None)));
         }
-        Overruling::Reinstate(node) => drop(durable.lacks.remove(node)),
+        Overruling::Reinstate(node) => drop(records.disqualifications.remove(node)),
         Overruling::Remove(entry) => {
-            durable.unreadable.retain(|(found, _)| found != entry);
+            records.unreadable.retain(|(found, _)| found != entry);
             match entry {
                 Stored::Record => {
-                    durable.record = None;
+                    records.record = None;
                     published.ballots.retain(|(_, ballot)| !matches!(ballot, Ballot::Vote(_, Vote::Fork(_))));
                 }
-                Stored::Claim => durable.claim = Recorded::Absent,
+                Stored::SyncRecord => records.sync_record = Recorded::Absent,
                 Stored::Ballot(node) => published.ballots.retain(|(of, _)| of != node),
                 Stored::Announced | Stored::FinalPosition(_) => {}
             }
@@ -378,7 +378,7 @@ mod tests {
     fn without_primary(changes: &[Change]) -> Overview {
         let mut overview = changed(&[|it| stop(it, 0).presence = Presence::Offline]);
         server(&mut overview, 1).position = at(100);
-        overview.durable.record = "7 srv1 1@0/0 8@0/5000148".parse().ok();
+        overview.records.record = "7 srv1 1@0/0 8@0/5000148".parse().ok();
         changes.iter().for_each(|change| change(&mut overview));
         overview
     }
@@ -393,21 +393,25 @@ mod tests {
 
     fn disqualify(overview: &mut Overview) {
         let lacks = Disqualification { from: None, since: String::new(), why: String::new() };
-        overview.durable.lacks = ["srv2", "srv3"].map(|name| (node(name), lacks.clone())).into();
+        overview.records.disqualifications = ["srv2", "srv3"].map(|name| (node(name), lacks.clone())).into();
     }
 
     fn stopped_with_more(overview: &mut Overview) {
-        overview.durable.final_positions.push((node("srv1"), at(900), None));
+        overview.records.final_positions.push((node("srv1"), at(900), None));
     }
 
     #[test]
     fn all_refusals_of_the_node_with_the_most_wal_are_overruled_and_no_others() {
         let alone: Change = |it| {
-            it.durable.claim = Recorded::Claim(server(it, 0).system, Claim { copies: 1, nodes: [node("srv1")].into() })
+            it.records.sync_record =
+                Recorded::Present(server(it, 0).system, SyncRecord { copies: 1, nodes: [node("srv1")].into() })
         };
         let loss = plan(&[disqualify, stopped_with_more, alone]).unwrap();
         let give_up = Overruling::GiveUp(node("srv1"), at(900));
-        assert_eq!(steps(&loss), [give_up, Overruling::Reinstate(node("srv3")), Overruling::Remove(Stored::Claim)]);
+        assert_eq!(
+            steps(&loss),
+            [give_up, Overruling::Reinstate(node("srv3")), Overruling::Remove(Stored::SyncRecord)]
+        );
         assert_eq!((loss.source, loss.survives, loss.covered_by), (node("srv3"), at(100), None));
         assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(901)))]);
     }
@@ -416,10 +420,10 @@ mod tests {
     fn acknowledged_commits_are_safe_only_while_the_voters_cover_the_record() {
         assert!(plan(&[stopped_with_more, two_of_three]).unwrap().covered_by.is_some());
         assert!(plan(&[stopped_with_more]).unwrap().covered_by.is_none());
-        let confirmed: Change = |it| _ = it.durable.confirmed.insert(node("srv1"), at(500));
+        let confirmed: Change = |it| _ = it.records.confirmed.insert(node("srv1"), at(500));
         assert!(plan(&[stopped_with_more, two_of_three, confirmed]).unwrap().covered_by.is_none());
         let loss = plan(&[two_of_three, |it| stop(it, 2).presence = Presence::Offline]).unwrap();
-        assert_eq!((steps(&loss), &loss.covered_by), (vec![Overruling::Remove(Stored::Claim)], &None));
+        assert_eq!((steps(&loss), &loss.covered_by), (vec![Overruling::Remove(Stored::SyncRecord)], &None));
         assert_eq!(loss.given_up, ["srv1", "srv3"].map(|name| (node(name), Beyond::Unknown)));
     }
 
@@ -428,7 +432,7 @@ mod tests {
         let beside = Loss::plan(&changed(&[disqualify]), &Published::default(), &Reachability::default(), None);
         assert_eq!(beside.unwrap_err(), Refusal::Writes(node("srv1")));
         assert_eq!(plan(&[]).unwrap_err(), Refusal::NotRefused(node("srv3")));
-        assert!(matches!(plan(&[|it| it.durable.in_maintenance.push(node("srv1"))]), Err(Refusal::Stands(_))));
+        assert!(matches!(plan(&[|it| it.records.in_maintenance.push(node("srv1"))]), Err(Refusal::Stands(_))));
     }
 
     #[test]
@@ -482,7 +486,8 @@ mod tests {
 
     #[test]
     fn the_amount_is_the_furthest_position_that_anything_on_record_names() {
-        let further: Change = |it| it.durable.lacks.values_mut().for_each(|lacks| lacks.from = Some(at(55 << 20)));
+        let further: Change =
+            |it| it.records.disqualifications.values_mut().for_each(|lacks| lacks.from = Some(at(55 << 20)));
         let loss = plan(&[disqualify, further, stopped_with_more]).unwrap();
         assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(55 << 20)))]);
     }
@@ -520,7 +525,7 @@ mod tests {
         let (before, loss) = (without_primary(&[stopped_with_more]), plan(&[stopped_with_more]).unwrap());
         let survival = |last: &str| {
             let mut now = changed(&[]);
-            now.durable.record = format!("7 srv1 1@0/0 8@0/5000148{last}").parse().ok();
+            now.records.record = format!("7 srv1 1@0/0 8@0/5000148{last}").parse().ok();
             loss.survival(&before, &now)
         };
         assert_eq!(survival(""), None);
@@ -531,7 +536,7 @@ mod tests {
 
     #[test]
     fn a_newer_entry_is_removed() {
-        let loss = plan(&[|it| it.durable.unreadable.push((Stored::Announced, Newer(2)))]).unwrap();
+        let loss = plan(&[|it| it.records.unreadable.push((Stored::Announced, Newer(2)))]).unwrap();
         assert_eq!(steps(&loss), [Overruling::Remove(Stored::Announced)]);
     }
 

@@ -110,7 +110,7 @@ mod tests {
     use crate::policy::overview::pacemaker::Presence;
     use crate::policy::overview::sample::{Change, changed, node, server, stop};
     use crate::policy::silence::Silence;
-    use crate::types::{Claim, Recorded, SystemId};
+    use crate::types::{Recorded, SyncRecord, SystemId};
 
     #[test]
     fn a_new_copy_on_srv2() {
@@ -123,7 +123,7 @@ mod tests {
             (&[|it| it.status.members[2].state = Some("recovering".into())], "Err(srv3 is being"),
             (&[], "Ok([])"),
             (
-                &[on, |it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")))],
+                &[on, |it| it.records.sync_record = Recorded::Present(SystemId(7), SyncRecord::alone(&node("srv2")))],
                 "Ok([commits will",
             ),
             (&[strict], "Ok([])"),
@@ -146,7 +146,7 @@ mod tests {
         for (changes, expected) in rows {
             let overview = changed(changes);
             let findings =
-                Findings::of(&crate::policy::findings::facts::Facts::of(overview.clone(), "pgbaton".to_owned()));
+                Findings::of(&crate::policy::findings::facts::ClusterFacts::of(overview.clone(), "pgbaton".to_owned()));
             let verdict = judge(&overview, &findings, &overview.status.members[1], Disposal::KeepAside);
             let verdict = format!("{:?}", verdict.map(|it| it.warnings).map_err(|refusal| refusal.to_string()));
             assert!(verdict.replace('"', "").starts_with(expected), "{verdict}, not {expected}");

@@ -99,8 +99,8 @@ pub fn setback(before: &Overview, now: &Overview, to: &NodeName) -> Option<Strin
     if let Some(failure) = failures.find(|it| now.definition.concerns(&it.resource) && it.node == to.as_str()) {
         return Some(format!("{} of {} failed on {to}: {}", failure.action, failure.resource, failure.reason));
     }
-    let timeline = |overview: &Overview| overview.durable.record.as_ref().map(|it| it.history.last().timeline);
-    let recorded = now.durable.record.as_ref().map(|record| &record.primary);
+    let timeline = |overview: &Overview| overview.records.record.as_ref().map(|it| it.history.last().timeline);
+    let recorded = now.records.record.as_ref().map(|record| &record.primary);
     let target = now.status.member(to.as_str()).filter(|it| it.presence == Presence::Online && it.role.is_some());
     Some(match target {
         None => format!("{to} was lost or stopped"),
@@ -179,7 +179,7 @@ fn follows(before: &Overview, now: &Overview, standby: &Member, to: &NodeName) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::findings::facts::Facts;
+    use crate::policy::findings::facts::ClusterFacts;
     use crate::policy::findings::views::Findings;
     use crate::policy::overview::definition::Move;
     use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
@@ -188,7 +188,7 @@ mod tests {
     use crate::types::{Lsn, Moment};
 
     fn findings_of(overview: &Overview) -> Findings {
-        Findings::of(&crate::policy::findings::facts::Facts::of(overview.clone(), "pgbaton".to_owned()))
+        Findings::of(&crate::policy::findings::facts::ClusterFacts::of(overview.clone(), "pgbaton".to_owned()))
     }
 
     fn origin(overview: &Overview) -> Result<&Member, String> {
@@ -248,8 +248,10 @@ mod tests {
             for (index, zone) in [(0, "x"), (2, "y")] {
                 overview.status.members[index].attributes.insert("zone".to_owned(), zone.to_owned());
             }
-            let findings =
-                Findings::of(&Facts { zones: Some(zones.clone()), ..Facts::of(overview.clone(), String::new()) });
+            let findings = Findings::of(&ClusterFacts {
+                zones: Some(zones.clone()),
+                ..ClusterFacts::of(overview.clone(), String::new())
+            });
             assert_eq!(choose_target(&overview, &findings, &node("srv1")).unwrap().name, node(expected));
         }
     }
@@ -304,7 +306,7 @@ mod tests {
     #[test]
     fn a_switchover_ends_when_all_standbys_count_again() {
         use crate::policy::overview::sample::two_of_three;
-        use crate::types::{Claim, Recorded, SystemId};
+        use crate::types::{Recorded, SyncRecord, SystemId};
         let sync: Change = |it| _ = it.definition.values.insert("sync".into(), "on".into());
         let swapped: Change = |it| {
             let (old, new) = (it.status.members[0].clone(), it.status.members[1].clone());
@@ -313,11 +315,12 @@ mod tests {
             (it.servers[0].1, it.servers[1].1) = (it.servers[1].1.clone(), it.servers[0].1.clone());
         };
         let shut_out: Change = |it| server(it, 2).streams = Some(false);
-        let alone: Change = |it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")));
+        let alone: Change =
+            |it| it.records.sync_record = Recorded::Present(SystemId(7), SyncRecord::alone(&node("srv2")));
         let awaited = |before: Change, after: Change| {
             let (before, now) =
                 (changed(&[sync, two_of_three, before]), changed(&[sync, two_of_three, swapped, after]));
-            let findings = Findings::of(&Facts::of(now.clone(), String::new()));
+            let findings = Findings::of(&ClusterFacts::of(now.clone(), String::new()));
             let hindered: Vec<_> =
                 ["srv1", "srv3"].map(node).into_iter().filter(|it| findings.hindrance(it).is_some()).collect();
             awaited_of_standbys(&before, &now, &node("srv2"), &hindered).unwrap_or_default()

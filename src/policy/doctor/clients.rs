@@ -2,15 +2,15 @@
 
 use super::facts::get;
 use crate::policy::clients::connections::MOST;
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Sheet, Skip, only_if};
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::{Checked, FindingList, Skip, only_if};
 
-pub fn waking(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn waking(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     only_if(!facts.addresses.is_empty() && facts.parameters.wake_clients() != Ok(false))?;
     let settings = facts.servers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
     let allowed = settings.filter_map(|it| get(it, "max_connections").parse::<usize>().ok()).max().unwrap_or(0);
     if allowed > MOST {
-        sheet.note(format!(
+        findings.note(format!(
             "max_connections is {allowed}, and a failover wakes at most {MOST} clients; give them the settings of \
              pgbaton-applications(7)"
         ));

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::facts::get;
 use super::fencing::before_a_quorum_device;
 use crate::policy::findings::cures::{set_meta, set_property};
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Sheet, Skip, only_if};
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::{Checked, FindingList, Skip, only_if};
 use crate::policy::overview::definition::Pairs;
 use crate::types::{pacemaker_interval, span};
 
@@ -15,7 +15,7 @@ const DEFAULT_TOKEN: u32 = 3000;
 const SHORT_TOKEN: u32 = 1000;
 
 /// A node is given up after the token timeout and the consensus timeout. Both grow with the number of nodes.
-pub fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn token(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let keys = &facts.corosync.as_ref()?.keys;
     let number = |name| get(keys, name).parse::<u32>().ok();
     let timeouts = number("runtime.config.totem.token").zip(number("runtime.config.totem.consensus"));
@@ -27,7 +27,7 @@ pub fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let (now, then) = (cost(token, consensus), cost(short, short / 5 * 6));
         // crmsh writes a fixed value, which would not follow the token.
         let reset = if keys.contains_key("totem.consensus") { " consensus=" } else { "" };
-        sheet
+        findings
             .note(format!(
                 "with token={configured} a lost node costs {now} before it is even fenced; with token={SHORT_TOKEN} \
                  that is {then}, but a node that stalls for so long is fenced too"
@@ -37,21 +37,21 @@ pub fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn two_nodes(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     only_if(facts.overview.status.members.iter().filter(|member| !member.is_remote).count() == 2)?;
     let keys = &facts.corosync.as_ref()?.keys;
     if keys.contains_key("quorum.device.model") {
         return Ok(());
     }
     if get(keys, "runtime.votequorum.two_node") != "1" {
-        sheet.error(format!(
+        findings.error(format!(
             "two nodes have neither a quorum device nor two_node, so losing one can stop the other; add a device with \
              pcs quorum device add{}",
             before_a_quorum_device(facts)
         ));
     } else if !has_fence_delay(facts) {
         let resource = facts.resource();
-        sheet
+        findings
             .warn("two nodes have neither a quorum device nor a fencing delay: when cut apart, each fences the other")
             .cure(format!(
                 "{} && {}",
@@ -62,31 +62,31 @@ pub fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-fn has_fence_delay(facts: &Facts) -> bool {
+fn has_fence_delay(facts: &ClusterFacts) -> bool {
     let is_set = |value: &str| !value.is_empty() && pacemaker_interval(value) != Some(Duration::ZERO);
     let mut values = facts.configuration.devices.iter().flat_map(|device| &device.values);
     values.any(|(name, value)| name.contains("delay") && is_set(value))
         || (is_set(facts.property("priority-fencing-delay")) && is_set(facts.meta("priority")))
 }
 
-pub fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn quorum_device(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let corosync = facts.corosync.as_ref()?;
     let keys = &corosync.keys;
     only_if(keys.contains_key("quorum.device.model"))?;
     if get(keys, "quorum.device.net.algorithm") == "lms" && get(keys, "quorum.wait_for_all") != "1" {
-        sheet.error(
+        findings.error(
             "with algorithm=lms, nodes that know nothing of the last primary can get quorum; stop the cluster and run \
              pcs quorum update wait_for_all=1",
         );
     }
     let wants = facts.systemd.as_ref().ok().and_then(|systemd| systemd.pacemaker.as_ref().ok()?.get("Wants"));
     if wants.is_some_and(|units| !units.contains("corosync-qdevice")) {
-        sheet
+        findings
             .note("a start of Pacemaker by systemctl leaves the quorum device's client down")
             .cure("systemctl add-wants pacemaker.service corosync-qdevice.service");
     }
     if !*corosync.device_votes.as_ref()? {
-        sheet.error(format!(
+        findings.error(format!(
             "the quorum device gives no vote; check corosync-qdevice here, and corosync-qnetd on {}",
             get(keys, "quorum.device.net.host")
         ));
@@ -94,11 +94,11 @@ pub fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn links(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let corosync = facts.corosync.as_ref()?;
     let keys = &corosync.keys;
     if keys.keys().filter(|key| key.starts_with("nodelist.node.0.ring")).count() < 2 {
-        sheet.note(
+        findings.note(
             "Corosync has one link, and a node that loses it is fenced; unless it is bonded, see pcs cluster link add",
         );
         return Ok(());
@@ -108,7 +108,7 @@ pub fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
         .filter_map(|(key, _)| key.strip_prefix("stats.knet.node")?.strip_suffix(".connected")?.split_once(".link"));
     for (id, link) in down.filter(|(id, _)| *id != get(keys, "runtime.votequorum.this_node_id")) {
         if get(keys, &format!("runtime.members.{id}.status")) == "joined" {
-            sheet.warn(format!("link {link} to {} is down; check that network", name_of(keys, id).unwrap_or(id)));
+            findings.warn(format!("link {link} to {} is down; check that network", name_of(keys, id).unwrap_or(id)));
         }
     }
     Ok(())

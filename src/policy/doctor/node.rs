@@ -2,39 +2,39 @@
 //! boot and later.
 
 use super::facts::{Known, get};
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::{Checked, FindingList, Grade, Skip, only_if};
 use crate::types::{for_shell, size};
 
-pub fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn instance(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let local = facts.local.as_ref()?;
     for complaint in &local.complaints {
-        sheet.error(complaint);
+        findings.error(complaint);
     }
-    pass_on(Grade::Error, &local.listening, sheet)
+    pass_on(Grade::Error, &local.listening, findings)
 }
 
-pub fn upstream(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    pass_on(Grade::Error, &facts.local.as_ref()?.upstream, sheet)
+pub fn upstream(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    pass_on(Grade::Error, &facts.local.as_ref()?.upstream, findings)
 }
 
-pub fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn rejoin(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let local = facts.local.as_ref()?;
     if let Some(text) = &local.programs {
-        sheet.warn(text);
+        findings.warn(text);
     }
     for line in local.parent.as_ref()?.iter().flat_map(|text| text.lines()) {
-        sheet.warn(line);
+        findings.warn(line);
     }
     Ok(())
 }
 
-pub fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn login(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (local, role) = (facts.local.as_ref()?, &facts.parameters.pguser);
     if let Some(text) = local.login.as_ref()? {
-        sheet.error(format!("{text}; see \"The agent's role\" in pgbaton-setup(7)"));
+        findings.error(format!("{text}; see \"The agent's role\" in pgbaton-setup(7)"));
     } else if local.needs_password {
-        sheet.note(format!(
+        findings.note(format!(
             "pg_hba.conf asks the agent's role {role} for a password, so changing that shuts the agent out on all \
              nodes; prefer the method peer"
         ));
@@ -42,25 +42,25 @@ pub fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-fn pass_on(grade: Grade, advice: &Known<Option<String>>, sheet: &mut Sheet) -> Checked {
+fn pass_on(grade: Grade, advice: &Known<Option<String>>, findings: &mut FindingList) -> Checked {
     if let Some(text) = advice.as_ref()? {
-        sheet.add(grade, text.clone());
+        findings.add(grade, text.clone());
     }
     Ok(())
 }
 
 /// Debian's unit runs without being enabled: a generator attaches it to `postgresql.service`.
-pub fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn units(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let systemd = facts.systemd.as_ref()?;
     let starts = |unit: &String| systemd.enabled.contains(unit) && !systemd.masked.contains(unit);
     if !starts(&"pacemaker.service".to_owned()) {
-        sheet
+        findings
             .note("pacemaker.service is not enabled: after fencing or a power loss this node does not return by itself")
             .cure("systemctl enable corosync pacemaker");
     }
     if let Some(unit) = &systemd.instance_unit {
         if !systemd.masked.contains(unit) {
-            sheet
+            findings
                 .warn(format!(
                     "{unit} is not masked: systemd may start the server at boot, and stops it for an upgrade"
                 ))
@@ -72,31 +72,31 @@ pub fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let versioned = systemd.version.map_or("postgresql-".to_owned(), |version| format!("postgresql-{version}."));
     let units = systemd.enabled.iter().filter(|unit| *unit == "postgresql.service" || unit.starts_with(&versioned));
     for unit in units.filter(|unit| starts(unit)) {
-        sheet
+        findings
             .warn(format!("{unit} is enabled: systemd may start the server at boot, too"))
             .cure(format!("systemctl disable {}", for_shell(unit)));
     }
     Ok(())
 }
 
-pub fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn socket_directory(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let directory = below_run(&facts.parameters.pghost).ok_or(Skip::Inapplicable)?;
     let systemd = facts.systemd.as_ref()?;
     only_if(facts.servers.iter().any(|(node, _)| facts.is_here(node)))?;
     if !systemd.created.iter().any(|path| below_run(path) == Some(directory)) {
         let line = for_shell(&format!("d /run/{directory} 0755 {} -", facts.parameters.system_user));
-        sheet
+        findings
             .warn(format!("nothing in tmpfiles.d creates /run/{directory}: after a boot the server cannot start"))
             .cure(format!("echo {line} >/etc/tmpfiles.d/pgbaton-{}.conf", facts.resource()));
     }
     Ok(())
 }
 
-pub fn remove_ipc(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn remove_ipc(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     const DROP_INS: &str = "/etc/systemd/logind.conf.d";
     facts.systemd.as_ref()?;
     if *facts.removes_ipc.as_ref()? {
-        sheet
+        findings
             .warn(format!(
                 "RemoveIPC of logind is on, and {} is no system user: when it logs out, the server loses its shared \
                  memory",
@@ -115,9 +115,9 @@ fn below_run(path: &str) -> Option<&str> {
 }
 
 /// `RestoreArchivedFile` in xlogarchive.c ends recovery on a status above 125.
-pub fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn restore_command(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     if let Some(status @ 126..) = facts.restore_status.as_ref()? {
-        sheet.error(format!(
+        findings.error(format!(
             "restore_command exits with {status} here, as if its program were missing or not executable; PostgreSQL \
              shuts a standby down when it runs that, as at a failover; correct the command, or install the program"
         ));
@@ -125,12 +125,12 @@ pub fn restore_command(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub fn backup_tool(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn backup_tool(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let tool = facts.backup_tool.as_ref()?;
     if let Some(mistake) = &tool.mistake {
-        sheet.error(format!("archive_command would fail on this node: {mistake}"));
+        findings.error(format!("archive_command would fail on this node: {mistake}"));
     } else if let Some(name) = &tool.not_delivered {
-        sheet.warn(format!(
+        findings.warn(format!(
             "restore_command fails here with {name}, which the primary has archived, so archive_command may fail too \
              once this node is promoted; give the backup tool the primary's configuration, keys and mounts"
         ));
@@ -139,12 +139,12 @@ pub fn backup_tool(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The server runs in Pacemaker's service. `OOMPolicy` exists from systemd 243 on.
-pub fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn memory(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     const DROP_INS: &str = "/etc/systemd/system/pacemaker.service.d";
     let properties = facts.systemd.as_ref()?.pacemaker.as_ref()?;
     for name in ["MemoryMax", "MemoryHigh", "MemoryLimit"] {
         if let Some(bytes) = get(properties, name).parse().ok().filter(|bytes| *bytes < u64::MAX) {
-            sheet
+            findings
                 .warn(format!(
                     "{name} of pacemaker.service is {}, and the server and its cache count towards it",
                     size(bytes)
@@ -153,7 +153,7 @@ pub fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
     }
     if let policy @ ("stop" | "kill") = get(properties, "OOMPolicy") {
-        sheet
+        findings
             .warn(format!("OOMPolicy of pacemaker.service is {policy}: one backend killed for memory ends Pacemaker"))
             .cure(format!(
                 "mkdir -p {DROP_INS} && printf '[Service]\\nOOMPolicy=continue\\n' >{DROP_INS}/pgbaton.conf && \

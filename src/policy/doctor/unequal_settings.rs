@@ -3,22 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Answers, get};
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Sheet};
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::{Checked, FindingList};
 use crate::policy::lifecycle::raised::SIZES;
 use crate::types::{NodeName, SharedSettings, joined, listed};
 
 /// Nodes may differ on purpose, as a standby for reports does. So this is only a note.
-pub fn between_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn between_nodes(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     for (name, groups) in differences(&facts.servers) {
         let groups = joined(groups.iter().map(|nodes| listed(nodes.iter().copied(), ", ")), " and on ");
-        sheet.note(format!(
+        findings.note(format!(
             "{name} differs on {groups}, so a failover may change it; unless that is meant, undo the ALTER SYSTEM or \
              the edit, and use {}",
             facts.own("settings set")
         ));
     }
-    facts.note_silent_servers(sheet);
+    facts.note_silent_servers(findings);
     Ok(())
 }
 

@@ -1,24 +1,24 @@
 //! Can the cluster do without any one of its zones?
 
-use crate::policy::findings::facts::Facts;
-use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::policy::findings::facts::ClusterFacts;
+use crate::policy::findings::finding::{Checked, FindingList, Grade, Skip, only_if};
 use crate::policy::overview::commits;
 use crate::policy::sync::target::Wish;
 use crate::policy::sync::zones::Zones;
 use crate::types::{NodeName, Rank, excerpt, listed};
 
-pub fn sync_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub fn sync_zone(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     only_if(!facts.parameters.sync_zone.is_empty())?;
     let Some(wish) = commits::wish(&facts.overview) else {
-        sheet.warn("sync_zone has no effect without sync=on or sync=strict");
+        findings.warn("sync_zone has no effect without sync=on or sync=strict");
         return Ok(());
     };
     let zones = facts.zones.as_ref().ok_or_else(|| Skip::Unknown("the zones were not read".to_owned()))?;
-    standbys(facts, zones, &wish, sheet);
-    quorum(facts, zones, sheet)
+    standbys(facts, zones, &wish, findings);
+    quorum(facts, zones, findings)
 }
 
-fn standbys(facts: &Facts, zones: &Zones, wish: &Wish, sheet: &mut Sheet) {
+fn standbys(facts: &ClusterFacts, zones: &Zones, wish: &Wish, findings: &mut FindingList) {
     let (grade, harm) = match wish.is_strict {
         true => (Grade::Error, "wait for ever"),
         false => (Grade::Warning, "have too few copies in other zones"),
@@ -29,20 +29,20 @@ fn standbys(facts: &Facts, zones: &Zones, wish: &Wish, sheet: &mut Sheet) {
     if !lacking.is_empty() {
         let (name, nodes) = (excerpt(zones.attribute()), listed(lacking, ", "));
         let cure = "set it with pcs node attribute";
-        sheet.add(grade, format!("the node attribute '{name}' is missing on {nodes}: commits there {harm}; {cure}"));
+        findings.add(grade, format!("the node attribute '{name}' is missing on {nodes}: commits there {harm}; {cure}"));
     }
-    let able = placed.iter().filter(|node| overview.durable.ranks.get(**node) != Some(&Rank::Excluded));
+    let able = placed.iter().filter(|node| overview.records.ranks.get(**node) != Some(&Rank::Excluded));
     let has_too_few = |node: &&NodeName| able.clone().filter(|it| zones.are_apart(node, it)).count() < wish.standbys;
     let (nodes, wanted) = (listed(placed.iter().copied().filter(has_too_few), ", "), wish.standbys);
     if !nodes.is_empty() {
         let found = format!("sync_standbys is {wanted}, and fewer nodes of other zones may confirm for {nodes}");
-        sheet.add(grade, format!("{found}: commits there {harm}; add a node, or correct the zones"));
+        findings.add(grade, format!("{found}: commits there {harm}; add a node, or correct the zones"));
     }
 }
 
 /// Assumes one vote for each node.
-fn quorum(facts: &Facts, zones: &Zones, sheet: &mut Sheet) -> Checked {
-    let voters = &facts.overview.durable.nodes;
+fn quorum(facts: &ClusterFacts, zones: &Zones, findings: &mut FindingList) -> Checked {
+    let voters = &facts.overview.records.nodes;
     let all = || voters.iter().filter_map(|node| zones.of(node));
     let sizes = all().map(|zone| (all().filter(|other| other.eq_ignore_ascii_case(zone)).count(), zone));
     let Some((size, zone)) = sizes.max().filter(|(size, _)| 2 * size >= voters.len()) else { return Ok(()) };
@@ -52,7 +52,7 @@ fn quorum(facts: &Facts, zones: &Zones, sheet: &mut Sheet) -> Checked {
     let breaks_ties = keys.contains_key("quorum.device.model") || has("quorum.two_node", "1");
     if !(is_tied && breaks_ties || has("quorum.device.net.algorithm", "lms")) {
         let (zone, count) = (excerpt(zone), voters.len());
-        sheet.warn(format!(
+        findings.warn(format!(
             "zone '{zone}' has {size} of {count} nodes, so the others have no quorum without it; add votes in a third \
              place"
         ));

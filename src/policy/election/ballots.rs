@@ -40,8 +40,8 @@
 //! when an agent that can read the entry is installed, or an administrator removes it.
 
 use super::candidacy::{Objection, covers_absent};
-use super::durable::Durable;
 use super::final_position::{end_after, last_before};
+use super::records::Records;
 use super::rules::Verdict;
 use crate::types::{Ballot, NodeName, Position, Record, Role, State, Stored, SystemId, Vote};
 
@@ -129,14 +129,14 @@ pub fn as_final_position(ballot: &Ballot) -> Option<Reported> {
 }
 
 /// The lower bound for a new vote of this node, which replaces its published ballot.
-pub fn published_minimum(own: &NodeName, ballots: &Ballots, durable: Option<&Durable>) -> Option<Position> {
+pub fn published_minimum(own: &NodeName, ballots: &Ballots, records: Option<&Records>) -> Option<Position> {
     match ballot_of(own, ballots)? {
         Ballot::Vote(_, before) => before.at_least(),
         Ballot::Unreadable(_) => None,
         Ballot::Final(at, system) => {
             let counts =
-                |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
-            durable.is_none_or(counts).then(|| end_after(*at))
+                |records: &Records| records.record.is_none() || records.counts(&(own.clone(), *at, *system), None);
+            records.is_none_or(counts).then(|| end_after(*at))
         }
     }
 }
@@ -144,16 +144,16 @@ pub fn published_minimum(own: &NodeName, ballots: &Ballots, durable: Option<&Dur
 /// The final positions of stopped nodes that count. This instance's `system` is asked for only when there are some.
 pub fn final_positions(
     ballots: &Ballots,
-    durable: &Durable,
+    records: &Records,
     system: impl FnOnce() -> Option<SystemId>,
 ) -> Vec<(NodeName, Position)> {
     let private = ballots.iter().filter_map(|(node, ballot)| match ballot {
         Ballot::Final(position, system) => Some((node.clone(), *position, *system)),
         Ballot::Vote(..) | Ballot::Unreadable(_) => None,
     });
-    let left: Vec<_> = private.chain(durable.final_positions.iter().cloned()).collect();
+    let left: Vec<_> = private.chain(records.final_positions.iter().cloned()).collect();
     let own = if left.is_empty() { None } else { system() };
-    left.into_iter().filter(|left| durable.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
+    left.into_iter().filter(|left| records.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
 }
 
 /// The refusal if the last primary has published nothing and may still be a primary. Pacemaker forgets its role at a
@@ -161,13 +161,13 @@ pub fn final_positions(
 /// ballot disappears with it.
 pub fn unheard_primary(
     ballots: &Ballots,
-    durable: &Durable,
+    records: &Records,
     is_sending: impl FnOnce(&NodeName) -> bool,
 ) -> Option<Verdict> {
-    let last = durable.record.as_ref().map(|record| &record.primary);
+    let last = records.record.as_ref().map(|record| &record.primary);
     let is_unheard = |node| matches!(ballot_of(node, ballots), None | Some(Ballot::Unreadable(_)));
-    let node = last.filter(|last| is_unheard(last) && !durable.has_final_position(last))?.clone();
-    if durable.in_maintenance.contains(&node) {
+    let node = last.filter(|last| is_unheard(last) && !records.has_final_position(last))?.clone();
+    if records.in_maintenance.contains(&node) {
         return Some(Verdict::Barred { objection: Objection::InMaintenance { primary: node } });
     }
     is_sending(&node).then_some(Verdict::AnotherPrimary { node })
@@ -178,12 +178,12 @@ pub fn last_primary_covers_absent(
     (own, ours): (&NodeName, Option<Position>),
     among: &[NodeName],
     ballots: &Ballots,
-    durable: &Durable,
+    records: &Records,
 ) -> bool {
-    let Some(Record { primary: last, history, .. }) = &durable.record else { return false };
+    let Some(Record { primary: last, history, .. }) = &records.record else { return false };
     // The last primary cannot have WAL of a timeline that a later promotion created.
     let ours = ours.filter(|ours| ours.timeline <= history.last().timeline);
-    let left = durable.final_positions.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
+    let left = records.final_positions.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
     match ballot_of(last, ballots) {
         _ if last == own => true,
         Some(Ballot::Vote(_, vote)) => covers_absent(Some(vote), left, ours),
@@ -224,37 +224,37 @@ pub fn vote_source(state: &State, signal: bool) -> VoteSource {
 }
 
 /// The objection that holds whichever nodes take part.
-pub fn objection_to_all(durable: &Durable) -> Option<Objection> {
-    newer_on_record(durable, |_| false)
+pub fn objection_to_all(records: &Records) -> Option<Objection> {
+    newer_on_record(records, |_| false)
 }
 
 /// The objection that holds however the nodes `among` vote.
-pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, durable: &Durable) -> Option<Objection> {
+pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, records: &Records) -> Option<Objection> {
     let of_bystander = |(node, ballot): &(NodeName, Ballot)| match ballot {
         Ballot::Unreadable(why) if !among.contains(node) => {
             Some(Objection::Unreadable { entry: Stored::Ballot(node.clone()), why: *why })
         }
         Ballot::Unreadable(_) | Ballot::Vote(..) | Ballot::Final(..) => None,
     };
-    newer_on_record(durable, |node| !among.contains(node)).or_else(|| ballots.iter().find_map(of_bystander))
+    newer_on_record(records, |node| !among.contains(node)).or_else(|| ballots.iter().find_map(of_bystander))
 }
 
 /// The objection to this candidate by the entries on record, given the other nodes' votes.
-pub fn unreadable_objection(candidate: &NodeName, votes: &[(NodeName, Vote)], durable: &Durable) -> Option<Objection> {
+pub fn unreadable_objection(candidate: &NodeName, votes: &[(NodeName, Vote)], records: &Records) -> Option<Objection> {
     // The same votes replace a readable final position: see `rules::binding`.
     let has_position = |vote: &Vote| matches!(vote, Vote::At(_) | Vote::Primary | Vote::Fork(_));
-    newer_on_record(durable, |node| {
+    newer_on_record(records, |node| {
         node != candidate && !votes.iter().any(|(voter, vote)| voter == node && has_position(vote))
     })
 }
 
 /// `binds` tells whether a node's final position counts.
-fn newer_on_record(durable: &Durable, binds: impl Fn(&NodeName) -> bool) -> Option<Objection> {
+fn newer_on_record(records: &Records, binds: impl Fn(&NodeName) -> bool) -> Option<Objection> {
     let forbids = |entry: &Stored| match entry {
-        Stored::Record | Stored::Announced | Stored::Claim => true,
+        Stored::Record | Stored::Announced | Stored::SyncRecord => true,
         Stored::FinalPosition(node) | Stored::Ballot(node) => binds(node),
     };
-    let (entry, why) = durable.unreadable.iter().find(|(entry, _)| forbids(entry))?;
+    let (entry, why) = records.unreadable.iter().find(|(entry, _)| forbids(entry))?;
     Some(Objection::Unreadable { entry: entry.clone(), why: *why })
 }
 
@@ -276,9 +276,9 @@ mod tests {
     }
 
     /// `old` was the last primary.
-    fn durable() -> Durable {
+    fn records() -> Records {
         let record = Record { system: SystemId(7), primary: name("old"), history: History::of_first(Timeline(1)) };
-        Durable { record: Some(record), ..Durable::default() }
+        Records { record: Some(record), ..Records::default() }
     }
 
     fn of_old(ballot: Option<Ballot>) -> Ballots {
@@ -316,39 +316,39 @@ mod tests {
         ];
         for (ballot, final_position, minimum) in rows {
             assert_eq!(as_final_position(&ballot).map(|(at, _)| at), final_position, "{ballot:?}");
-            assert_eq!(published_minimum(&name("old"), &of_old(Some(ballot)), Some(&durable())), minimum);
+            assert_eq!(published_minimum(&name("old"), &of_old(Some(ballot)), Some(&records())), minimum);
         }
     }
 
     #[test]
     fn final_positions_count_unless_given_up_or_of_another_database() {
-        let mut durable = durable();
-        durable.final_positions = vec![
+        let mut records = records();
+        records.final_positions = vec![
             (name("a"), at(1), Some(SystemId(7))),
             (name("b"), at(2), Some(SystemId(8))),
             (name("c"), at(3), None),
         ];
-        durable.given_up.insert(name("c"), at(3));
-        let found = final_positions(&of_old(Some(Ballot::Final(at(4), None))), &durable, || Some(SystemId(7)));
+        records.given_up.insert(name("c"), at(3));
+        let found = final_positions(&of_old(Some(Ballot::Final(at(4), None))), &records, || Some(SystemId(7)));
         assert_eq!(found, [(name("old"), at(4)), (name("a"), at(1))]);
     }
 
     #[test]
     fn a_last_primary_that_was_not_heard_may_still_be_one() {
-        let in_maintenance = Durable { in_maintenance: vec![name("old")], ..durable() };
-        let stopped = Durable { final_positions: vec![(name("old"), at(1), None)], ..in_maintenance.clone() };
+        let in_maintenance = Records { in_maintenance: vec![name("old")], ..records() };
+        let stopped = Records { final_positions: vec![(name("old"), at(1), None)], ..in_maintenance.clone() };
         let barred = Verdict::Barred { objection: Objection::InMaintenance { primary: name("old") } };
         let rows = [
-            (None, durable(), false, None),
-            (None, durable(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
+            (None, records(), false, None),
+            (None, records(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
             (None, in_maintenance.clone(), false, Some(barred)),
-            (Some(Ballot::Unreadable(Newer(2))), durable(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
+            (Some(Ballot::Unreadable(Newer(2))), records(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
             (None, stopped, true, None),
             (Some(voted(Vote::Void)), in_maintenance, true, None),
-            (None, Durable::default(), true, None),
+            (None, Records::default(), true, None),
         ];
-        for (ballot, durable, is_sending, verdict) in rows {
-            assert_eq!(unheard_primary(&of_old(ballot), &durable, |_| is_sending), verdict, "{durable:?}");
+        for (ballot, records, is_sending, verdict) in rows {
+            assert_eq!(unheard_primary(&of_old(ballot), &records, |_| is_sending), verdict, "{records:?}");
         }
     }
 
@@ -365,7 +365,7 @@ mod tests {
         for (ballot, takes_part, covers_them) in rows {
             let (among, ballots) = (if takes_part { vec![name("old")] } else { Vec::new() }, of_old(ballot));
             assert_eq!(
-                last_primary_covers_absent((&name("own"), Some(at(5000))), &among, &ballots, &durable()),
+                last_primary_covers_absent((&name("own"), Some(at(5000))), &among, &ballots, &records()),
                 covers_them,
                 "{ballots:?}"
             );
@@ -410,8 +410,8 @@ mod tests {
         ];
         for (entry, vote, forbids) in rows {
             let why = Newer(2);
-            let durable = Durable { unreadable: vec![(entry.clone(), why)], ..Durable::default() };
-            let found = unreadable_objection(&name("candidate"), &[(name("voter"), vote.clone())], &durable);
+            let records = Records { unreadable: vec![(entry.clone(), why)], ..Records::default() };
+            let found = unreadable_objection(&name("candidate"), &[(name("voter"), vote.clone())], &records);
             assert_eq!(found, forbids.then(|| Objection::Unreadable { entry: entry.clone(), why }), "{vote:?}");
         }
     }

@@ -72,7 +72,7 @@ use std::time::Duration;
 
 use super::cause::{Cause, Reason};
 use super::final_position::covers;
-use crate::types::{Claim, Moment, Newer, NodeName, Nodes, Position, Score, Stored, Timeline, Vote};
+use crate::types::{Moment, Newer, NodeName, Nodes, Position, Score, Stored, SyncRecord, Timeline, Vote};
 
 pub use super::cause::CAME_BACK_ALONE;
 
@@ -139,13 +139,13 @@ impl fmt::Display for Disqualification {
 #[derive(Clone, Debug, Default)]
 pub struct OnRecord {
     /// The nodes that were disqualified.
-    pub lacks: BTreeMap<NodeName, Disqualification>,
+    pub disqualifications: BTreeMap<NodeName, Disqualification>,
     /// The last primary and the timeline that it created.
     pub last: Option<(NodeName, Timeline)>,
     /// For each node, the newest timeline whose election it took part in. The entry disappears when the node leaves.
     pub witnessed: BTreeMap<NodeName, Timeline>,
     /// There is a record of synchronous commits.
-    pub has_claim: bool,
+    pub has_sync_record: bool,
 }
 
 /// Why a node may not be promoted.
@@ -182,12 +182,12 @@ pub enum Objection {
     /// An acknowledged commit may be only on nodes that report no position: see [`super::coverage`].
     Uncovered {
         /// The record of synchronous commits.
-        claim: Claim,
+        sync_record: SyncRecord,
         /// Its nodes without a position.
         missing: Nodes,
     },
     /// The record of synchronous commits cannot be read.
-    UnreadableClaim {
+    UnreadableSyncRecord {
         /// Its beginning.
         text: String,
     },
@@ -195,7 +195,7 @@ pub enum Objection {
 
 /// The objection to a node, if any; `timeline` is where its WAL ends, if known.
 pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnRecord) -> Option<Objection> {
-    if let Some(lacks) = on_record.lacks.get(node) {
+    if let Some(lacks) = on_record.disqualifications.get(node) {
         return Some(Objection::Disqualified(lacks.clone()));
     }
     let ((primary, theirs), ours) = (on_record.last.as_ref()?, timeline?);
@@ -222,7 +222,7 @@ pub fn confirm(
 pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, standbys: &[NodeName]) -> bool {
     // The last primary itself waits for all nodes: see [`reinstates_itself`].
     let Some((last, timeline)) = on_record.last.as_ref().filter(|(last, _)| last != node) else { return false };
-    let mut others = standbys.iter().filter(|other| *other != node && !on_record.lacks.contains_key(other));
+    let mut others = standbys.iter().filter(|other| *other != node && !on_record.disqualifications.contains_key(other));
     match against {
         Objection::Disqualified(_) => others.next().is_some(),
         // Otherwise nodes that were both away would qualify each other.
@@ -233,7 +233,7 @@ pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, sta
         | Objection::InMaintenance { .. }
         | Objection::Unreadable { .. }
         | Objection::Uncovered { .. }
-        | Objection::UnreadableClaim { .. } => false,
+        | Objection::UnreadableSyncRecord { .. } => false,
     }
 }
 
@@ -254,8 +254,8 @@ pub fn may_have_been_passed_over(
     // The last primary known to this node may have been away just as long. A disqualified node was not promoted, unless
     // an administrator gave up this node's data, and was then told not to start it alone. Or unless it was
     // promoted on this node's vote, and this node failed the moment after: too much of a risk for synchronous commits.
-    let was_kept_out = |node| match on_record.lacks.get(node).map(Disqualification::reason) {
-        Some(Reason::Confirmed(_)) => !on_record.has_claim,
+    let was_kept_out = |node| match on_record.disqualifications.get(node).map(Disqualification::reason) {
+        Some(Reason::Confirmed(_)) => !on_record.has_sync_record,
         Some(Reason::Unconfirmed(_)) | None => false,
     };
     nodes.iter().any(|node| node != own && !present.contains(node) && !was_kept_out(node))
@@ -266,7 +266,7 @@ pub fn may_have_been_passed_over(
 pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecord) -> bool {
     let Some((last, _)) = &on_record.last else { return false };
     let may_have_more =
-        |node: &NodeName| node != last && !present.contains(node) && !on_record.lacks.contains_key(node);
+        |node: &NodeName| node != last && !present.contains(node) && !on_record.disqualifications.contains_key(node);
     present.len() * 2 < nodes.len() && !present.contains(last) && nodes.iter().any(may_have_more)
 }
 
@@ -288,7 +288,7 @@ pub fn reinstates_itself(own: &NodeName, nodes: &[NodeName], standbys: &[NodeNam
 /// Whether this node is the last primary and has disqualified itself for coming back alone.
 pub fn disqualified_itself(own: &NodeName, on_record: &OnRecord) -> bool {
     let is_last = on_record.last.as_ref().is_some_and(|(last, _)| last == own);
-    let reason = on_record.lacks.get(own).map(Disqualification::reason);
+    let reason = on_record.disqualifications.get(own).map(Disqualification::reason);
     is_last && matches!(reason, Some(Reason::Confirmed(Cause::CameBackAlone(_))))
 }
 
@@ -368,7 +368,7 @@ pub fn doubts_in_minority<E>(
         let counted: Vec<_> = these.iter().filter(|node| last_counts || *node != last).cloned().collect();
         are_too_few(nodes, &counted, on_record)
     };
-    if !too_few(among, false) || on_record.lacks.contains_key(own) || doubted() == Some(*timeline) {
+    if !too_few(among, false) || on_record.disqualifications.contains_key(own) || doubted() == Some(*timeline) {
         return Ok(false);
     }
     let covers_them = last_primary_covers_absent()?;
@@ -433,8 +433,10 @@ mod tests {
             ("srv1", None, &nodes[..], false),
             ("srv2", Some(unknown), &nodes[..], false),
         ] {
-            let on_record =
-                OnRecord { lacks: lacks.map(|it| (node(own), it)).into_iter().collect(), ..on_record(&[], &[]) };
+            let on_record = OnRecord {
+                disqualifications: lacks.map(|it| (node(own), it)).into_iter().collect(),
+                ..on_record(&[], &[])
+            };
             assert_eq!(reinstates_itself(&node(own), &nodes, standbys, &on_record), expected, "{own} {on_record:?}");
         }
     }
@@ -462,8 +464,8 @@ mod tests {
     /// srv1 was the last primary, on timeline 2.
     fn on_record(disqualified: &[&str], witnesses: &[&str]) -> OnRecord {
         OnRecord {
-            has_claim: false,
-            lacks: disqualified.iter().map(|name| (node(name), lacks())).collect(),
+            has_sync_record: false,
+            disqualifications: disqualified.iter().map(|name| (node(name), lacks())).collect(),
             last: Some((node("srv1"), Timeline(2))),
             witnessed: witnesses.iter().map(|name| (node(name), Timeline(2))).collect(),
         }
@@ -492,7 +494,7 @@ mod tests {
                     | Objection::InMaintenance { .. }
                     | Objection::Unreadable { .. }
                     | Objection::Uncovered { .. }
-                    | Objection::UnreadableClaim { .. },
+                    | Objection::UnreadableSyncRecord { .. },
                 ) => "another",
             };
             assert_eq!(found, expected, "{disqualified:?} {witnesses:?} {timeline:?}");
@@ -589,7 +591,7 @@ mod tests {
         let (nodes, first) =
             (["srv1", "srv2"].map(node), Disqualification::unconfirmed(lacks().from, lacks().since, &lacks().why));
         assert_eq!((first.confirmed(), lacks().confirmed()), (Some(lacks()), None));
-        let on_record = OnRecord { lacks: [(node("srv2"), first)].into(), ..on_record(&[], &[]) };
+        let on_record = OnRecord { disqualifications: [(node("srv2"), first)].into(), ..on_record(&[], &[]) };
         assert!(may_have_been_passed_over(&nodes[0], &nodes, &nodes[..1], &on_record));
         assert!(objection(&nodes[1], None, &on_record).is_some());
     }
@@ -654,9 +656,9 @@ mod tests {
     #[test]
     fn with_synchronous_commits_no_node_trusts_its_configuration_alone() {
         let (own, all) = (node("srv1"), [node("srv1"), node("srv2")]);
-        for has_claim in [false, true] {
-            let on_record = OnRecord { has_claim, ..on_record(&["srv2"], &[]) };
-            assert_eq!(may_have_been_passed_over(&own, &all, &all[..1], &on_record), has_claim);
+        for has_sync_record in [false, true] {
+            let on_record = OnRecord { has_sync_record, ..on_record(&["srv2"], &[]) };
+            assert_eq!(may_have_been_passed_over(&own, &all, &all[..1], &on_record), has_sync_record);
         }
     }
 
@@ -687,7 +689,11 @@ mod tests {
     fn with_last_primary(last: &str, disqualified: &str) -> OnRecord {
         let lacks = Disqualification { from: None, since: String::new(), why: String::new() };
         let lacks = names(disqualified).into_iter().map(|node| (node, lacks.clone())).collect();
-        OnRecord { last: names(last).pop().map(|last| (last, Timeline(2))), lacks, ..OnRecord::default() }
+        OnRecord {
+            last: names(last).pop().map(|last| (last, Timeline(2))),
+            disqualifications: lacks,
+            ..OnRecord::default()
+        }
     }
 
     /// `None`: the question fails.

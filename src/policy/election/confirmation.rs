@@ -8,7 +8,7 @@
 //! | promote | promote, if the candidate knows its own position |
 //! | another node has more, and can send it | fetch that, and count again ([`super::catch_up`]) |
 //! | the candidate still replays | wait, and count again: after a restart its replay would begin again |
-//! | votes are missing | wait ([`super::patience`]), and count again |
+//! | votes are missing | wait ([`super::timeout`]), and count again |
 //! | any other | refuse |
 
 use super::ballots::vote_of;

@@ -21,8 +21,8 @@ use super::ballots::{
 };
 use super::candidacy::{Objection, OnRecord, objection};
 use super::coverage::{covered, is_unacknowledged, lapsed_at};
-use super::durable::Durable;
 use super::final_position::fork_binds;
+use super::records::Records;
 use super::rules::{Ground, Poll, Verdict, binding, has_diverged, judge};
 use crate::policy::standby::follow::FIRST_RELOADABLE_VERSION;
 use crate::types::{NodeName, Reach, SystemId, Timeline, Vote};
@@ -39,7 +39,7 @@ pub struct Round<'a> {
     /// What all nodes have published.
     pub ballots: &'a Ballots,
     /// What is on record.
-    pub durable: &'a Durable,
+    pub records: &'a Records,
     /// Pacemaker picks the candidate although the scores prefer another node.
     pub insists: bool,
 }
@@ -62,7 +62,7 @@ pub trait Questions {
     fn major_version(&self) -> Option<u32>;
 
     /// The facts for objections to nodes on these timelines.
-    fn on_record(&self, durable: &Durable, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Self::Error>;
+    fn on_record(&self, records: &Records, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Self::Error>;
 }
 
 /// The verdict on the candidate.
@@ -70,32 +70,33 @@ pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Er
     verdict_by(judge, round, ask)
 }
 
-/// The same with another rule in place of [`judge`]. The model checker shows by it that each part of that is needed.
+/// Like `verdict`, with another rule in place of [`judge`]. The model checker shows by it that each part of that is
+/// needed.
 pub fn verdict_by<Q: Questions>(
     judge: fn(&NodeName, &Poll<'_>, &OnRecord) -> Verdict,
     round: Round<'_>,
     ask: &Q,
 ) -> Result<Verdict, Q::Error> {
-    let Round { candidate, vote: own, among, ballots, durable, insists } = round;
+    let Round { candidate, vote: own, among, ballots, records, insists } = round;
     let votes = others_among(candidate, among, ballots);
     if let Some(refusal) = refusal(round, &votes, ask) {
         return Ok(refusal);
     }
     let asked = OnceCell::new();
     let system = || *asked.get_or_init(|| ask.system());
-    let mut positions = final_positions(ballots, durable, system);
-    positions.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
-    let recorded = durable.claim.for_system(system);
+    let mut positions = final_positions(ballots, records, system);
+    positions.extend(records.had_at_fork().filter(|_| fork_binds(&votes)));
+    let recorded = records.sync_record.for_system(system);
     let lapses =
-        |left, ours: &Reach| left >= ours.position && is_unacknowledged(left, ours.position, &recorded, durable);
+        |left, ours: &Reach| left >= ours.position && is_unacknowledged(left, ours.position, &recorded, records);
     let absent: Vec<_> =
-        durable.nodes.iter().filter(|node| *node != candidate && !among.contains(node)).cloned().collect();
+        records.nodes.iter().filter(|node| *node != candidate && !among.contains(node)).cloned().collect();
     let timed_out = ask.timed_out(&votes);
     let is_reloadable = ask.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
-    let record = durable.record.as_ref().map(|record| &record.history);
+    let record = records.record.as_ref().map(|record| &record.history);
     let reaches = votes.iter().map(|(_, vote)| vote).chain([own]).filter_map(Vote::reach);
-    let mut on_record = ask.on_record(durable, reaches.map(|reach| reach.position.timeline))?;
-    on_record.lacks.retain(|node, _| !has_lapsed(node, round, &votes));
+    let mut on_record = ask.on_record(records, reaches.map(|reach| reach.position.timeline))?;
+    on_record.disqualifications.retain(|node, _| !has_lapsed(node, round, &votes));
     let judge_as = |node: &NodeName, own: &Vote, votes: &[(NodeName, Vote)]| {
         let (lapsed, final_positions): &(Vec<_>, Vec<_>) = &binding(&positions, node, votes)
             .into_iter()
@@ -155,16 +156,16 @@ pub fn unless_futile(
 fn has_lapsed(node: &NodeName, round: Round<'_>, votes: &[(NodeName, Vote)]) -> bool {
     let of_voter = votes.iter().find(|(voter, _)| voter == node).map(|(_, vote)| vote);
     let reach = if node == round.candidate { Some(round.vote) } else { of_voter }.and_then(Vote::reach);
-    lapsed_at(node, round.durable, || Some(reach?.position)).is_some()
+    lapsed_at(node, round.records, || Some(reach?.position)).is_some()
 }
 
 /// The refusal that comes before any comparison of positions.
 fn refusal(round: Round<'_>, votes: &[(NodeName, Vote)], ask: &impl Questions) -> Option<Verdict> {
-    let Round { candidate, among, ballots, durable, .. } = round;
-    objection_before_votes(among, ballots, durable)
-        .or_else(|| unreadable_objection(candidate, votes, durable))
+    let Round { candidate, among, ballots, records, .. } = round;
+    objection_before_votes(among, ballots, records)
+        .or_else(|| unreadable_objection(candidate, votes, records))
         .map(|objection| Verdict::Barred { objection })
-        .or_else(|| unheard_primary(ballots, durable, |node| ask.is_sending(node)))
+        .or_else(|| unheard_primary(ballots, records, |node| ask.is_sending(node)))
 }
 
 #[cfg(test)]
@@ -203,8 +204,8 @@ mod tests {
             self.to("version", Some(self.0))
         }
 
-        fn on_record(&self, durable: &Durable, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, ()> {
-            self.to("record", Ok(durable.on_record()))
+        fn on_record(&self, records: &Records, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, ()> {
+            self.to("record", Ok(records.on_record()))
         }
     }
 
@@ -217,31 +218,31 @@ mod tests {
     }
 
     /// The verdict on a candidate at 100 that Pacemaker insists on, and the questions asked.
-    fn count(durable: &Durable, voter: u64, major: u32) -> (Verdict, String) {
+    fn count(records: &Records, voter: u64, major: u32) -> (Verdict, String) {
         let (among, answers) = ([name("candidate"), name("voter")], Answers(major, RefCell::default()));
         let ballots = vec![(name("voter"), Ballot::Vote(among.to_vec(), Vote::At(at(voter).into())))];
         let vote = Vote::At(at(100).into());
         let round =
-            Round { candidate: &among[0], vote: &vote, among: &among, ballots: &ballots, durable, insists: true };
+            Round { candidate: &among[0], vote: &vote, among: &among, ballots: &ballots, records, insists: true };
         (verdict(round, &answers).unwrap(), answers.1.take().join(" "))
     }
 
     #[test]
     fn each_row_of_the_table() {
         let record = Record { system: SystemId(7), primary: name("old"), history: History::of_first(Timeline(1)) };
-        let unheard = Durable { record: Some(record), ..Durable::default() };
-        let newer = Durable { unreadable: vec![(Stored::Announced, Newer(2))], ..unheard.clone() };
-        let stopped = |node| Durable { final_positions: vec![(name(node), at(200), None)], ..Durable::default() };
-        for (durable, expected, questions) in [
+        let unheard = Records { record: Some(record), ..Records::default() };
+        let newer = Records { unreadable: vec![(Stored::Announced, Newer(2))], ..unheard.clone() };
+        let stopped = |node| Records { final_positions: vec![(name(node), at(200), None)], ..Records::default() };
+        for (records, expected, questions) in [
             (newer, "Barred", ""),
             (unheard, "AnotherPrimary", "sending"),
             (stopped("old"), "DataElsewhere", "system timeout version record"),
             (stopped("voter"), "Promote", "system timeout version record"),
-            (Durable::default(), "Promote", "timeout version record"),
+            (Records::default(), "Promote", "timeout version record"),
         ] {
-            let (verdict, asked) = count(&durable, 100, FIRST_RELOADABLE_VERSION);
-            assert!(format!("{verdict:?}").starts_with(expected), "{verdict:?} for {durable:?}");
-            assert_eq!(asked, questions, "{durable:?}");
+            let (verdict, asked) = count(&records, 100, FIRST_RELOADABLE_VERSION);
+            assert!(format!("{verdict:?}").starts_with(expected), "{verdict:?} for {records:?}");
+            assert_eq!(asked, questions, "{records:?}");
         }
     }
 
@@ -265,8 +266,8 @@ mod tests {
             let votes = [(name("better"), Vote::At(at(200).into())), (node(), third)];
             let ballots = &votes.map(|(node, vote)| (node, Ballot::Vote(among.to_vec(), vote))).to_vec();
             let final_positions = Vec::from_iter(left.map(|left| (node(), left, None)));
-            let durable = &Durable { final_positions, ..Durable::default() };
-            let round = Round { candidate: &among[0], vote: &vote, among: &among, ballots, durable, insists: false };
+            let records = &Records { final_positions, ..Records::default() };
+            let round = Round { candidate: &among[0], vote: &vote, among: &among, ballots, records, insists: false };
             assert_eq!(verdict(round, &Answers(FIRST_RELOADABLE_VERSION, RefCell::default())), Ok(expected));
         }
     }
@@ -274,7 +275,7 @@ mod tests {
     #[test]
     fn only_a_server_that_reloads_its_upstream_fetches() {
         for (major, fetches) in [(FIRST_RELOADABLE_VERSION, true), (FIRST_RELOADABLE_VERSION - 1, false)] {
-            let (verdict, _) = count(&Durable::default(), 200, major);
+            let (verdict, _) = count(&Records::default(), 200, major);
             assert_eq!(matches!(verdict, Verdict::CatchUp { .. }), fetches, "{verdict:?}");
         }
     }

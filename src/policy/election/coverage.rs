@@ -32,8 +32,8 @@
 //! which is lost with the primary's power, nor a node's doubt of itself: its copy of the record may be old.
 
 use super::candidacy::Objection;
-use super::durable::Durable;
 use super::final_position;
+use super::records::Records;
 use super::rules::Verdict;
 use crate::policy::sync::guards::covers;
 use crate::types::{NodeName, Nodes, Position, Recorded, Vote};
@@ -42,10 +42,10 @@ use crate::types::{NodeName, Nodes, Position, Recorded, Vote};
 pub fn uncovered(recorded: &Recorded, voters: &Nodes) -> Option<Objection> {
     match recorded {
         Recorded::Absent => None,
-        Recorded::Unreadable(text) => Some(Objection::UnreadableClaim { text: text.clone() }),
-        Recorded::Claim(_, claim) => (!covers(voters, claim)).then(|| Objection::Uncovered {
-            claim: claim.clone(),
-            missing: claim.nodes.difference(voters).cloned().collect(),
+        Recorded::Unreadable(text) => Some(Objection::UnreadableSyncRecord { text: text.clone() }),
+        Recorded::Present(_, sync_record) => (!covers(voters, sync_record)).then(|| Objection::Uncovered {
+            sync_record: sync_record.clone(),
+            missing: sync_record.nodes.difference(voters).cloned().collect(),
         }),
     }
 }
@@ -63,30 +63,31 @@ pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, 
         return Verdict::Barred { objection };
     }
     if let Verdict::Promote(grounds) = &mut verdict {
-        grounds.claim = recorded.claim().cloned();
+        grounds.sync_record = recorded.sync_record().cloned();
     }
     verdict
 }
 
 /// Whether a final position holds no acknowledged commit that voters who cover the record lack, `ours` being the best.
-pub fn is_unacknowledged(left: Position, ours: Position, recorded: &Recorded, durable: &Durable) -> bool {
-    let is_reached = |node: &NodeName| durable.confirmed.get(node).is_some_and(|confirmed| ours >= *confirmed);
+pub fn is_unacknowledged(left: Position, ours: Position, recorded: &Recorded, records: &Records) -> bool {
+    let is_reached = |node: &NodeName| records.confirmed.get(node).is_some_and(|confirmed| ours >= *confirmed);
     let vouches = |(node, at, _): &(NodeName, Position, _)| {
         is_reached(node) && at.timeline == left.timeline && final_position::covers(*at, left)
     };
-    recorded.claim().is_some_and(|claim| claim.copies > 1) && durable.final_positions.iter().any(vouches)
+    recorded.sync_record().is_some_and(|sync_record| sync_record.copies > 1)
+        && records.final_positions.iter().any(vouches)
 }
 
 /// The position with which a node's disqualification lapses, if it can.
-pub fn lapses_at(node: &NodeName, durable: &Durable) -> Option<Position> {
-    let recorded = durable.claim.for_system(|| Some(durable.record.as_ref()?.system));
-    recorded.claim().filter(|claim| claim.copies > 1 && claim.nodes.contains(node))?;
-    durable.lacks.get(node)?.from
+pub fn lapses_at(node: &NodeName, records: &Records) -> Option<Position> {
+    let recorded = records.sync_record.for_system(|| Some(records.record.as_ref()?.system));
+    recorded.sync_record().filter(|sync_record| sync_record.copies > 1 && sync_record.nodes.contains(node))?;
+    records.disqualifications.get(node)?.from
 }
 
 /// That position, if the node has reached it by its `vote`, which is asked only where something can lapse.
-pub fn lapsed_at(node: &NodeName, durable: &Durable, vote: impl FnOnce() -> Option<Position>) -> Option<Position> {
-    lapses_at(node, durable).filter(|confirmed| vote().is_some_and(|reached| reached >= *confirmed))
+pub fn lapsed_at(node: &NodeName, records: &Records, vote: impl FnOnce() -> Option<Position>) -> Option<Position> {
+    lapses_at(node, records).filter(|confirmed| vote().is_some_and(|reached| reached >= *confirmed))
 }
 
 #[cfg(test)]
@@ -94,7 +95,7 @@ mod tests {
     use super::*;
     use crate::policy::election::candidacy::Disqualification;
     use crate::policy::election::rules::Grounds;
-    use crate::types::{Claim, Lsn, SystemId, Timeline};
+    use crate::types::{Lsn, SyncRecord, SystemId, Timeline};
 
     const AT: Position = Position { timeline: Timeline(1), end: Lsn(9) };
 
@@ -114,7 +115,12 @@ mod tests {
         let (votes, verdict) =
             ([(name('a'), Vote::At(AT.into()))], Verdict::Yield { to: name('a'), theirs: AT, ours: Vote::Silent });
         let held_by = |node| {
-            covered(verdict.clone(), &Recorded::Claim(SystemId(7), Claim::alone(&name(node))), &name('q'), &votes)
+            covered(
+                verdict.clone(),
+                &Recorded::Present(SystemId(7), SyncRecord::alone(&name(node))),
+                &name('q'),
+                &votes,
+            )
         };
         assert_eq!(held_by('a'), verdict);
         assert!(['p', 'q'].into_iter().all(|node| matches!(held_by(node), Verdict::Barred { .. })));
@@ -136,7 +142,8 @@ mod tests {
             (1, "p", Vote::At(AT.into()), false),
             (1, "q", Vote::Silent, true),
         ] {
-            let recorded = Recorded::Claim(SystemId(7), Claim { copies, nodes: nodes.chars().map(name).collect() });
+            let recorded =
+                Recorded::Present(SystemId(7), SyncRecord { copies, nodes: nodes.chars().map(name).collect() });
             assert_eq!(promotes(&recorded, vote.clone()), expected, "{copies} of {nodes}, {vote:?}");
             assert!(promotes(&recorded.for_system(|| Some(SystemId(8))), vote));
         }
@@ -147,13 +154,13 @@ mod tests {
         Position { timeline: Timeline(timeline), end: Lsn(end) }
     }
 
-    fn claim(copies: usize, nodes: &str) -> Recorded {
-        Recorded::Claim(SystemId(7), Claim { copies, nodes: nodes.chars().map(name).collect() })
+    fn sync_record(copies: usize, nodes: &str) -> Recorded {
+        Recorded::Present(SystemId(7), SyncRecord { copies, nodes: nodes.chars().map(name).collect() })
     }
 
     #[test]
     fn wal_beyond_what_was_confirmed_does_not_bind() {
-        let (full, seen) = (claim(2, "abp"), Some(on(2, 1000)));
+        let (full, seen) = (sync_record(2, "abp"), Some(on(2, 1000)));
         for (recorded, confirmed, left, ours, expected) in [
             (&full, seen, on(2, 5000), on(2, 1000), true),
             (&full, seen, on(2, 3000), on(2, 2000), true),
@@ -162,32 +169,35 @@ mod tests {
             (&full, seen, on(2, 9000), on(2, 2000), false),
             (&full, seen, on(1, 9000), on(2, 2000), false),
             (&full, None, on(2, 5000), on(2, 4000), false),
-            (&claim(1, "ap"), seen, on(2, 5000), on(2, 4000), false),
+            (&sync_record(1, "ap"), seen, on(2, 5000), on(2, 4000), false),
             (&Recorded::Absent, seen, on(2, 5000), on(2, 4000), false),
         ] {
-            let durable = Durable {
+            let records = Records {
                 final_positions: vec![(name('p'), on(2, 5000), None)],
                 confirmed: confirmed.map(|at| (name('p'), at)).into_iter().collect(),
-                ..Durable::default()
+                ..Records::default()
             };
-            assert_eq!(is_unacknowledged(left, ours, recorded, &durable), expected, "{recorded:?} {left} {ours}");
+            assert_eq!(is_unacknowledged(left, ours, recorded, &records), expected, "{recorded:?} {left} {ours}");
         }
     }
 
     #[test]
     fn only_a_primarys_disqualification_of_a_node_on_record_lapses() {
         let from = Some(on(1, 5));
-        for (claim, system, from, expected) in [
-            (claim(2, "ap"), 7, from, from),
-            (claim(2, "ap"), 8, from, None),
-            (claim(2, "ap"), 7, None, None),
-            (claim(2, "bp"), 7, from, None),
-            (claim(1, "ap"), 7, from, None),
+        for (sync_record, system, from, expected) in [
+            (sync_record(2, "ap"), 7, from, from),
+            (sync_record(2, "ap"), 8, from, None),
+            (sync_record(2, "ap"), 7, None, None),
+            (sync_record(2, "bp"), 7, from, None),
+            (sync_record(1, "ap"), 7, from, None),
             (Recorded::Absent, 7, from, None),
         ] {
-            let lacks = [(name('a'), Disqualification::unconfirmed(from, String::new(), ""))].into();
+            let disqualifications = [(name('a'), Disqualification::unconfirmed(from, String::new(), ""))].into();
             let record = format!("{system} p 1@0/0").parse().ok();
-            assert_eq!(lapses_at(&name('a'), &Durable { claim, lacks, record, ..Durable::default() }), expected);
+            assert_eq!(
+                lapses_at(&name('a'), &Records { sync_record, disqualifications, record, ..Records::default() }),
+                expected
+            );
         }
     }
 }

@@ -37,7 +37,7 @@ const RECORD: u64 = 256;
 
 /// What is known of the stopped instance.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts {
+pub struct StopFacts {
     /// Its role according to the control file.
     pub role: Role,
     /// The shutdown checkpoint of a primary that shut down cleanly.
@@ -62,7 +62,7 @@ pub enum FinalPosition {
 }
 
 /// Decides the final position of the instance.
-pub fn final_position(facts: &Facts) -> FinalPosition {
+pub fn final_position(facts: &StopFacts) -> FinalPosition {
     match facts.checkpoint {
         _ if facts.is_void => facts.reported.map_or(FinalPosition::Nothing, FinalPosition::At),
         // A demotion may have reported more, and been followed by a recovery.
@@ -72,7 +72,7 @@ pub fn final_position(facts: &Facts) -> FinalPosition {
 }
 
 /// Whether the final position is stored permanently; `restarts` is whether the same transition starts the instance.
-pub fn is_permanent(facts: &Facts, restarts: bool) -> bool {
+pub fn is_permanent(facts: &StopFacts, restarts: bool) -> bool {
     let is_soon_overtaken = facts.role == Role::Standby && facts.primary_elsewhere;
     !(restarts || is_soon_overtaken)
 }
@@ -147,7 +147,7 @@ mod tests {
             (high, low, true, FinalPosition::At(at(80))),
         ] {
             for (role, primary_elsewhere) in [Role::Primary, Role::Standby].into_iter().zip([false, true]) {
-                let facts = Facts { role, checkpoint, reported, primary_elsewhere, is_void };
+                let facts = StopFacts { role, checkpoint, reported, primary_elsewhere, is_void };
                 assert_eq!(final_position(&facts), expected, "{facts:?}");
             }
         }
@@ -164,7 +164,7 @@ mod tests {
             (Primary, false, true, false),
             (Standby, false, true, false),
         ] {
-            let facts = Facts { role, checkpoint: None, reported: None, primary_elsewhere, is_void: false };
+            let facts = StopFacts { role, checkpoint: None, reported: None, primary_elsewhere, is_void: false };
             assert_eq!(is_permanent(&facts, restarts), expected, "{facts:?}");
         }
     }

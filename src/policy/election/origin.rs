@@ -43,7 +43,7 @@ use crate::types::{Common, History, Lsn, NodeName, Position, Stretch, Timeline};
 
 /// What is known of a server that takes writes.
 #[derive(Clone, Debug)]
-pub struct Facts<'a> {
+pub struct OriginFacts<'a> {
     /// This node.
     pub own: &'a NodeName,
     /// The timeline that it writes.
@@ -68,7 +68,7 @@ pub enum Origin {
 }
 
 /// Decides who promoted a server that the agent is not known to have promoted.
-pub fn origin(facts: &Facts<'_>, continues_from_stop: impl FnOnce() -> bool) -> Origin {
+pub fn origin(facts: &OriginFacts<'_>, continues_from_stop: impl FnOnce() -> bool) -> Origin {
     let is_ours = match facts.record {
         Some((primary, timeline)) if timeline == facts.timeline => primary == facts.own,
         Some((_, timeline)) => facts.was_ordered && timeline < facts.timeline && !facts.primary_elsewhere,
@@ -218,7 +218,7 @@ mod tests {
             (None, true, true, Origin::ByHand),
         ] {
             let record = record.map(|(node, timeline)| (node, Timeline(timeline)));
-            let facts = Facts {
+            let facts = OriginFacts {
                 own: &own,
                 timeline: Timeline(2),
                 record,
@@ -242,7 +242,7 @@ mod tests {
             (1, false, true, None, Origin::ByHand),
         ] {
             let (timeline, record) = (Timeline(2), Some((&own, Timeline(last))));
-            let facts = Facts { own: &own, timeline, record, was_ordered: false, by_hand, primary_elsewhere };
+            let facts = OriginFacts { own: &own, timeline, record, was_ordered: false, by_hand, primary_elsewhere };
             assert_eq!(origin(&facts, || goes_on.unwrap()), expected, "{facts:?}");
         }
     }

@@ -46,7 +46,9 @@ impl Overruling {
             Objection::Disqualified(_) => Some(Self::Reinstate(candidate.clone())),
             Objection::LacksTimeline { .. } | Objection::MadeByHand { .. } => Some(Self::Remove(Stored::Record)),
             Objection::Unreadable { entry, .. } => Some(Self::Remove(entry.clone())),
-            Objection::Uncovered { .. } | Objection::UnreadableClaim { .. } => Some(Self::Remove(Stored::Claim)),
+            Objection::Uncovered { .. } | Objection::UnreadableSyncRecord { .. } => {
+                Some(Self::Remove(Stored::SyncRecord))
+            }
             Objection::InMaintenance { .. } => None,
         }
     }

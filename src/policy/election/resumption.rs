@@ -20,7 +20,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::durable::Durable;
+use super::records::Records;
 use super::rules::{Ground, Grounds};
 use crate::types::{NodeName, Position, Record, Score, SystemId, Timeline, Vote};
 
@@ -64,21 +64,22 @@ pub fn obstacle(
     own: &NodeName,
     system: SystemId,
     grounds: &Grounds,
-    durable: &Durable,
+    records: &Records,
     present: &[NodeName],
 ) -> Option<Obstacle> {
-    if !is_last_primary(own, system, grounds.ours.timeline, durable.record.as_ref()) {
+    if !is_last_primary(own, system, grounds.ours.timeline, records.record.as_ref()) {
         return Some(Obstacle::NotLastPrimary);
     }
     // The election disregards the candidate's own final position, and those that were given up.
-    let recorded = durable.final_positions.iter().filter(|(.., of)| durable.is_of_this(*of, Some(system)));
-    let furthest = recorded.map(|(_, at, _)| *at).chain(durable.given_up.values().copied()).max();
+    let recorded = records.final_positions.iter().filter(|(.., of)| records.is_of_this(*of, Some(system)));
+    let furthest = recorded.map(|(_, at, _)| *at).chain(records.given_up.values().copied()).max();
     if let Some(at) = furthest.filter(|at| *at > grounds.ours) {
         return Some(Obstacle::WentFurther(at));
     }
     // Remote and guest nodes may be many, and most have no instance.
-    let remote = durable.remote.iter().filter(|it| durable.has_final_position(it) || durable.lacks.contains_key(it));
-    for node in durable.nodes.iter().chain(remote).filter(|node| *node != own) {
+    let remote =
+        records.remote.iter().filter(|it| records.has_final_position(it) || records.disqualifications.contains_key(it));
+    for node in records.nodes.iter().chain(remote).filter(|node| *node != own) {
         let has_voted = matches!(grounds.others.get(node), Some(Ground::Voted(_)));
         if !has_voted && !present.contains(node) {
             return Some(Obstacle::Away(node.clone()));
@@ -115,16 +116,16 @@ mod tests {
         name.parse().unwrap()
     }
 
-    fn records() -> Durable {
+    fn records() -> Records {
         let record = Record { system: SYSTEM, primary: node("a"), history: History::of_first(Timeline(1)) };
-        Durable { record: Some(record), nodes: ["a", "b", "c"].map(node).into(), ..Durable::default() }
+        Records { record: Some(record), nodes: ["a", "b", "c"].map(node).into(), ..Records::default() }
     }
 
     /// For a, which b has voted for.
-    fn found(of_c: Ground, durable: &Durable, present: &[&str]) -> Option<Obstacle> {
+    fn found(of_c: Ground, records: &Records, present: &[&str]) -> Option<Obstacle> {
         let others = [(node("b"), Ground::Voted(Vote::At(OURS.into()))), (node("c"), of_c)].into();
         let present: Vec<_> = present.iter().copied().map(node).collect();
-        obstacle(&node("a"), SYSTEM, &Grounds { ours: OURS, others, claim: None }, durable, &present)
+        obstacle(&node("a"), SYSTEM, &Grounds { ours: OURS, others, sync_record: None }, records, &present)
     }
 
     #[test]
@@ -149,20 +150,20 @@ mod tests {
     #[test]
     fn an_older_copy_does_not_write_the_same_wal_again() {
         let (later, all) = (Position { end: Lsn(900), ..OURS }, ["a", "b", "c"]);
-        let own = Durable { final_positions: vec![(node("a"), later, Some(SYSTEM))], ..records() };
+        let own = Records { final_positions: vec![(node("a"), later, Some(SYSTEM))], ..records() };
         assert_eq!(found(Ground::Voted(Vote::Void), &own, &all), Some(Obstacle::WentFurther(later)));
-        let given_up = Durable { given_up: [(node("c"), later)].into(), ..records() };
+        let given_up = Records { given_up: [(node("c"), later)].into(), ..records() };
         assert_eq!(found(Ground::Absent, &given_up, &all), Some(Obstacle::WentFurther(later)));
-        let of_another = Durable { final_positions: vec![(node("c"), later, Some(SystemId(8)))], ..records() };
+        let of_another = Records { final_positions: vec![(node("c"), later, Some(SystemId(8)))], ..records() };
         assert_eq!(found(Ground::Absent, &of_another, &all), None);
     }
 
     #[test]
     fn only_a_remote_node_that_had_an_instance_is_missed() {
-        let mut durable = Durable { remote: vec![node("r")], ..records() };
-        assert_eq!(found(Ground::Absent, &durable, &["a", "b", "c"]), None);
-        durable.final_positions.push((node("r"), OURS, None));
-        assert_eq!(found(Ground::Absent, &durable, &["a", "b", "c"]), Some(Obstacle::Away(node("r"))));
+        let mut records = Records { remote: vec![node("r")], ..records() };
+        assert_eq!(found(Ground::Absent, &records, &["a", "b", "c"]), None);
+        records.final_positions.push((node("r"), OURS, None));
+        assert_eq!(found(Ground::Absent, &records, &["a", "b", "c"]), Some(Obstacle::Away(node("r"))));
     }
 
     #[test]

@@ -32,7 +32,7 @@ use std::borrow::Cow;
 use super::ballots::{Ballots, is_complete, is_settled, may_leave_refusal, objection_before_votes, vote_of};
 use super::candidacy::Objection;
 use super::count::Round;
-use super::durable::Durable;
+use super::records::Records;
 use super::rules::Verdict;
 use super::scores::{Scores, are_corrected, correct, pacemaker_insists};
 use crate::policy::reachability::without_fetch;
@@ -53,7 +53,7 @@ pub struct Notification<'a> {
 
 /// What the steps so far have found out. Each fact is `None` until its step has been taken.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct RoundFacts {
     /// From [`Step::NotePick`].
     pub pick: Option<Pick>,
     /// From [`Step::ReadScoresAtPick`].
@@ -61,7 +61,7 @@ pub struct Facts {
     /// From [`Step::Vote`].
     pub own_vote: Option<Vote>,
     /// From [`Step::Vote`] if the vote needed them, else from [`Step::ReadRecords`].
-    pub records: Option<Result<Durable, Failure>>,
+    pub records: Option<Result<Records, Failure>>,
     /// From [`Step::ReadBallots`] or [`Step::MarkVoteAndReadBallots`].
     pub ballots: Option<Ballots>,
     /// From [`Step::AskIfReloaded`].
@@ -145,12 +145,12 @@ pub struct Count<'a> {
     notification: Notification<'a>,
     vote: Vote,
     ballots: &'a Ballots,
-    records: Cow<'a, Durable>,
+    records: Cow<'a, Records>,
     insists: bool,
 }
 
 impl<'a> Count<'a> {
-    fn new(notification: Notification<'a>, ballots: &'a Ballots, records: Cow<'a, Durable>) -> Self {
+    fn new(notification: Notification<'a>, ballots: &'a Ballots, records: Cow<'a, Records>) -> Self {
         Count { notification, vote: vote_of(notification.candidate, ballots), ballots, records, insists: false }
     }
 
@@ -161,7 +161,7 @@ impl<'a> Count<'a> {
             vote: &self.vote,
             among: self.notification.voters,
             ballots: self.ballots,
-            durable: &self.records,
+            records: &self.records,
             insists: self.insists,
         }
     }
@@ -205,7 +205,7 @@ pub enum Left {
 }
 
 /// The step that follows from the facts so far.
-pub fn next<'a>(notification: Notification<'a>, facts: &'a Facts) -> Step<'a> {
+pub fn next<'a>(notification: Notification<'a>, facts: &'a RoundFacts) -> Step<'a> {
     let Notification { own, candidate, voters, .. } = notification;
     if !voters.contains(own) {
         return leave(Left::NotAVoter);
@@ -235,7 +235,7 @@ pub fn next<'a>(notification: Notification<'a>, facts: &'a Facts) -> Step<'a> {
 }
 
 /// The candidate raises the objections that the last node to vote would not.
-fn while_votes_are_missing<'a>(notification: Notification<'a>, ballots: &Ballots, facts: &'a Facts) -> Step<'a> {
+fn while_votes_are_missing<'a>(notification: Notification<'a>, ballots: &Ballots, facts: &'a RoundFacts) -> Step<'a> {
     let is_candidate = notification.own == notification.candidate;
     let records = match &facts.records {
         Some(Ok(records)) => Some(records),
@@ -248,31 +248,31 @@ fn while_votes_are_missing<'a>(notification: Notification<'a>, ballots: &Ballots
             return Step::Finish(Decision::Probe(primary.clone()));
         }
     }
-    match objection_before_votes(notification.voters, ballots, records.unwrap_or(&Durable::default())) {
+    match objection_before_votes(notification.voters, ballots, records.unwrap_or(&Records::default())) {
         Some(objection) if is_candidate => refuse(Verdict::Barred { objection }, notification, Vec::new(), facts),
         Some(_) | None => leave(Left::VotesAreMissing),
     }
 }
 
-fn last_primary_in_maintenance(records: &Durable) -> Option<&NodeName> {
+fn last_primary_in_maintenance(records: &Records) -> Option<&NodeName> {
     let last = &records.record.as_ref()?.primary;
     records.in_maintenance.contains(last).then_some(last)
 }
 
 /// No position on record is ahead of a primary that hands over, and `promote` reads the records anyway.
-fn without_records<'a>(notification: Notification<'a>, ballots: &'a Ballots, facts: &Facts) -> Step<'a> {
+fn without_records<'a>(notification: Notification<'a>, ballots: &'a Ballots, facts: &RoundFacts) -> Step<'a> {
     if !notification.is_switchover {
         return Step::ReadRecords;
     }
     match &facts.verdict_without_records {
-        None => Step::CountWithoutRecords(Count::new(notification, ballots, Cow::Owned(Durable::default()))),
+        None => Step::CountWithoutRecords(Count::new(notification, ballots, Cow::Owned(Records::default()))),
         Some(verdict @ Verdict::Promote(_)) => Step::Finish(Decision::Allow(verdict.clone())),
         Some(_) => Step::ReadRecords,
     }
 }
 
 /// All votes are in, and the records are read.
-fn judge<'a>(count: Count<'a>, pick: Pick, facts: &'a Facts) -> Step<'a> {
+fn judge<'a>(count: Count<'a>, pick: Pick, facts: &'a RoundFacts) -> Step<'a> {
     let Notification { own, candidate, .. } = count.notification;
     let Some(verdict) = &facts.verdict else { return Step::Count(count) };
     if own != candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
@@ -297,14 +297,14 @@ fn judge<'a>(count: Count<'a>, pick: Pick, facts: &'a Facts) -> Step<'a> {
     conclude(verdict, &count, facts)
 }
 
-fn judge_without_yielding<'a>(count: Count<'a>, facts: &'a Facts) -> Step<'a> {
+fn judge_without_yielding<'a>(count: Count<'a>, facts: &'a RoundFacts) -> Step<'a> {
     match &facts.verdict_without_yielding {
         None => Step::CountWithoutYielding(Count { insists: true, ..count }),
         Some(verdict) => conclude(verdict, &count, facts),
     }
 }
 
-fn conclude<'a>(verdict: &'a Verdict, count: &Count<'a>, facts: &Facts) -> Step<'a> {
+fn conclude<'a>(verdict: &'a Verdict, count: &Count<'a>, facts: &RoundFacts) -> Step<'a> {
     match verdict {
         Verdict::Promote(_) => Step::Finish(Decision::Allow(verdict.clone())),
         Verdict::CatchUp { from, .. } => match facts.is_source_unreachable {
@@ -324,7 +324,7 @@ fn conclude<'a>(verdict: &'a Verdict, count: &Count<'a>, facts: &Facts) -> Step<
     }
 }
 
-fn refuse_unless_votes_are_due<'a>(verdict: Verdict, count: &Count<'a>, facts: &Facts) -> Step<'a> {
+fn refuse_unless_votes_are_due<'a>(verdict: Verdict, count: &Count<'a>, facts: &RoundFacts) -> Step<'a> {
     let Notification { own, candidate, voters, .. } = count.notification;
     let Some(tally) = &facts.tally else { return Step::ReadTally };
     let due: Vec<_> = tally.counted.iter().filter(|node| *node != own && voters.contains(node)).cloned().collect();
@@ -337,7 +337,12 @@ fn refuse_unless_votes_are_due<'a>(verdict: Verdict, count: &Count<'a>, facts: &
     refuse(verdict, count.notification, tally.new.clone(), facts)
 }
 
-fn refuse(verdict: Verdict, notification: Notification<'_>, counted: Vec<NodeName>, facts: &Facts) -> Step<'static> {
+fn refuse(
+    verdict: Verdict,
+    notification: Notification<'_>,
+    counted: Vec<NodeName>,
+    facts: &RoundFacts,
+) -> Step<'static> {
     let candidate = notification.candidate;
     let were_corrected = facts.scores_at_pick.as_ref().is_some_and(|scores| are_corrected(scores, candidate, &verdict));
     let scores = correct(&verdict, candidate, were_corrected);
@@ -370,7 +375,7 @@ mod tests {
         votes: Vec<(&'static str, Vote)>,
         is_switchover: bool,
         vote_needs_records: bool,
-        records: Result<Durable, Failure>,
+        records: Result<Records, Failure>,
         times: u32,
         scores: Scores,
         is_unreachable: bool,
@@ -385,7 +390,7 @@ mod tests {
                 votes: vec![("a", of_candidate), ("b", of_other)],
                 is_switchover: false,
                 vote_needs_records: true,
-                records: Ok(Durable::default()),
+                records: Ok(Records::default()),
                 times: 1,
                 scores: Scores::new(),
                 is_unreachable: false,
@@ -401,7 +406,7 @@ mod tests {
                 Notification { own: &own, candidate: &voters[0], voters: &voters, is_switchover: self.is_switchover };
             let ballots = self.votes.iter().map(|(node, vote)| (name(node), Ballot::Vote(Vec::new(), vote.clone())));
             let ballots: Ballots = ballots.collect();
-            let (mut facts, mut taken) = (Facts::default(), Vec::new());
+            let (mut facts, mut taken) = (RoundFacts::default(), Vec::new());
             loop {
                 let step = next(notification, &facts);
                 let word = format!("{step:?}").split('(').next().unwrap().to_owned();
@@ -436,7 +441,7 @@ mod tests {
     }
 
     fn verdict(round: Round<'_>) -> Verdict {
-        if let Some(objection) = objection_before_votes(round.among, round.ballots, round.durable) {
+        if let Some(objection) = objection_before_votes(round.among, round.ballots, round.records) {
             return Verdict::Barred { objection };
         }
         decide(&Poll {
@@ -454,8 +459,8 @@ mod tests {
         Scores::from([(name("a"), Score::CANDIDATE), (name("b"), Score::ELECTED)])
     }
 
-    fn in_newer_format() -> Result<Durable, Failure> {
-        Ok(Durable { unreadable: vec![(Stored::Record, Newer(2))], ..Durable::default() })
+    fn in_newer_format() -> Result<Records, Failure> {
+        Ok(Records { unreadable: vec![(Stored::Record, Newer(2))], ..Records::default() })
     }
 
     const VOTE: &str = "NotePick Vote MarkVoteAndReadBallots";
@@ -522,7 +527,7 @@ mod tests {
     #[test]
     fn only_the_candidate_objects_before_all_have_voted() {
         let last = Record { system: SystemId(1), primary: name("c"), history: "1@0/0".parse().unwrap() };
-        let in_maintenance = Durable { record: Some(last), in_maintenance: vec![name("c")], ..Durable::default() };
+        let in_maintenance = Records { record: Some(last), in_maintenance: vec![name("c")], ..Records::default() };
         let alone = |own, records| Cluster { votes: vec![(own, at(9))], records, ..Cluster::new(own, at(9), at(9)) };
         assert_eq!(alone("a", Ok(in_maintenance.clone())).play().1, Decision::Probe(name("c")));
         assert!(matches!(alone("a", in_newer_format()).play().1, Decision::Refuse { .. }));

@@ -43,7 +43,7 @@ use std::cmp::{Reverse, max_by_key};
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidacy::{Objection, OnRecord, confirm};
-use crate::types::{Claim, History, Lsn, NodeName, Position, Reach, Timeline, Vote};
+use crate::types::{History, Lsn, NodeName, Position, Reach, SyncRecord, Timeline, Vote};
 
 /// A replay backlog up to this size is no reason to prefer another node: it takes some seconds, and so does a change of
 /// candidate.
@@ -434,7 +434,7 @@ pub struct Grounds {
     /// Every other node that the election knew of.
     pub others: BTreeMap<NodeName, Ground>,
     /// The record of synchronous commits, which the voters cover.
-    pub claim: Option<Claim>,
+    pub sync_record: Option<SyncRecord>,
 }
 
 /// Why one node does not stand in the way.
@@ -470,7 +470,7 @@ impl Grounds {
             let ground = if vote.may_change() { Ground::LeftOut } else { Ground::Voted };
             others.insert(node.clone(), ground(vote.clone()));
         }
-        Grounds { ours, others, claim: None }
+        Grounds { ours, others, sync_record: None }
     }
 
     /// The nodes that reported no position in time.
@@ -954,7 +954,7 @@ mod tests {
             since: String::new(),
             why: String::new(),
         };
-        let record = OnRecord { lacks: [(node("c"), lacks)].into(), ..OnRecord::default() };
+        let record = OnRecord { disqualifications: [(node("c"), lacks)].into(), ..OnRecord::default() };
         let of = |own: &Vote, votes: &[(&str, Vote)], insists: bool| {
             let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
             let poll = Poll {

@@ -15,8 +15,8 @@
 //! | did not find it | the latest of: how far it got, the last checkpoint, what the last monitor of the primary saw |
 
 use super::ballots::Reported;
-use super::durable::Durable;
 use super::final_position::last_before;
+use super::records::Records;
 use crate::types::{NodeName, Position, Stored, SystemId, Vote};
 
 /// What the contents of the data directory are worth.
@@ -31,8 +31,8 @@ pub enum Data {
 }
 
 /// Classifies the data; `system` is from its control file, if that can be read.
-pub fn data(system: Option<SystemId>, durable: &Durable, holds_nothing: impl FnOnce() -> bool) -> Data {
-    if durable.record.as_ref().zip(system).is_some_and(|(record, system)| record.system != system) {
+pub fn data(system: Option<SystemId>, records: &Records, holds_nothing: impl FnOnce() -> bool) -> Data {
+    if records.record.as_ref().zip(system).is_some_and(|(record, system)| record.system != system) {
         Data::Foreign
     } else if holds_nothing() {
         Data::Void
@@ -46,14 +46,14 @@ pub fn lower_bound(
     (own, system): (&NodeName, Option<SystemId>),
     published: Option<Reported>,
     data: Data,
-    durable: &Durable,
+    records: &Records,
 ) -> Option<Position> {
     let published = published.filter(|(_, of)| of.zip(system).is_none_or(|(of, system)| of == system));
     // It would replace the position on record.
-    let is_readable = durable.why_unreadable(&Stored::FinalPosition(own.clone())).is_none();
+    let is_readable = records.why_unreadable(&Stored::FinalPosition(own.clone())).is_none();
     let is_more =
-        |fork: &Position| is_readable && durable.final_positions.iter().all(|(node, at, _)| node != own || at < fork);
-    let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| data == Data::Void && is_more(at));
+        |fork: &Position| is_readable && records.final_positions.iter().all(|(node, at, _)| node != own || at < fork);
+    let at_fork = records.had_at_fork().map(|(_, at)| at).filter(|at| data == Data::Void && is_more(at));
     published.map(|(at, _)| at).max(at_fork)
 }
 
@@ -79,21 +79,21 @@ mod tests {
     }
 
     /// The last primary was promoted at 100.
-    fn durable() -> Durable {
+    fn records() -> Records {
         let (primary, history) = ("b".parse().unwrap(), "1@0/0 2@0/64".parse().unwrap());
-        Durable { record: Some(Record { system: SystemId(7), primary, history }), ..Durable::default() }
+        Records { record: Some(Record { system: SystemId(7), primary, history }), ..Records::default() }
     }
 
     #[test]
     fn every_directory() {
-        for (system, durable, holds_nothing, expected) in [
-            (Some(7), durable(), Some(false), Data::Counts),
-            (Some(7), durable(), Some(true), Data::Void),
-            (Some(8), durable(), None, Data::Foreign),
-            (None, durable(), Some(false), Data::Counts),
-            (Some(8), Durable::default(), Some(false), Data::Counts),
+        for (system, records, holds_nothing, expected) in [
+            (Some(7), records(), Some(false), Data::Counts),
+            (Some(7), records(), Some(true), Data::Void),
+            (Some(8), records(), None, Data::Foreign),
+            (None, records(), Some(false), Data::Counts),
+            (Some(8), Records::default(), Some(false), Data::Counts),
         ] {
-            assert_eq!(data(system.map(SystemId), &durable, || holds_nothing.unwrap()), expected, "{system:?}");
+            assert_eq!(data(system.map(SystemId), &records, || holds_nothing.unwrap()), expected, "{system:?}");
         }
     }
 
@@ -114,7 +114,7 @@ mod tests {
             let left = on_record.iter().map(|(node, end)| (node.parse().unwrap(), at(*end), None)).collect();
             let (own, reported) = ("a".parse().unwrap(), published.map(|(end, of)| (at(end), of.map(SystemId))));
             let found =
-                lower_bound((&own, Some(SystemId(7))), reported, data, &Durable { final_positions: left, ..durable() });
+                lower_bound((&own, Some(SystemId(7))), reported, data, &Records { final_positions: left, ..records() });
             assert_eq!(found, expected.map(at), "{published:?} {data:?} {on_record:?}");
         }
     }
@@ -123,7 +123,7 @@ mod tests {
     fn the_fork_replaces_no_final_position_that_cannot_be_read() {
         let own: NodeName = "a".parse().unwrap();
         let unreadable = vec![(Stored::FinalPosition(own.clone()), Newer(2))];
-        assert_eq!(lower_bound((&own, None), None, Data::Void, &Durable { unreadable, ..durable() }), None);
+        assert_eq!(lower_bound((&own, None), None, Data::Void, &Records { unreadable, ..records() }), None);
     }
 
     #[test]

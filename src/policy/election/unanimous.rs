@@ -8,7 +8,7 @@ use crate::types::{History, NodeName, Position, Record, Stretch};
 
 /// What the cluster knows.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct VoteFacts<'a> {
     pub record: &'a Record,
     /// An absent node may have WAL that the others lack.
     pub are_all_present: bool,
@@ -26,8 +26,8 @@ pub fn may_be_shared(own: &History, record: &History) -> bool {
 }
 
 /// Decides for the history of this node's timeline.
-pub fn is_followed_by_all(own: &History, facts: Facts<'_>) -> bool {
-    let Facts { record, are_all_present, standbys, refused_for, final_positions } = facts;
+pub fn is_followed_by_all(own: &History, facts: VoteFacts<'_>) -> bool {
+    let VoteFacts { record, are_all_present, standbys, refused_for, final_positions } = facts;
     let mut since_record = final_positions.iter().filter(|left| left.timeline >= record.history.last().timeline);
     may_be_shared(own, &record.history)
         && are_all_present
@@ -52,16 +52,21 @@ mod tests {
         let mut two_promotions = same.clone();
         two_promotions[2].1.id = Some(PromotionId(2));
         let left = |end| [Position { timeline: Timeline(1), end: Lsn(end) }];
-        let all =
-            Facts { record, are_all_present: true, standbys: &nodes, refused_for: &same, final_positions: &left(0x88) };
+        let all = VoteFacts {
+            record,
+            are_all_present: true,
+            standbys: &nodes,
+            refused_for: &same,
+            final_positions: &left(0x88),
+        };
         assert!(is_followed_by_all(&own, all));
         for facts in [
-            Facts { are_all_present: false, ..all },
-            Facts { standbys: &nodes[1..], ..all },
-            Facts { standbys: &nodes[..1], ..all },
-            Facts { refused_for: &same[..2], ..all },
-            Facts { refused_for: &two_promotions, ..all },
-            Facts { final_positions: &left(0x100), ..all },
+            VoteFacts { are_all_present: false, ..all },
+            VoteFacts { standbys: &nodes[1..], ..all },
+            VoteFacts { standbys: &nodes[..1], ..all },
+            VoteFacts { refused_for: &same[..2], ..all },
+            VoteFacts { refused_for: &two_promotions, ..all },
+            VoteFacts { final_positions: &left(0x100), ..all },
         ] {
             assert!(!is_followed_by_all(&own, facts), "{facts:?}");
         }

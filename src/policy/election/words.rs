@@ -5,7 +5,7 @@ use std::fmt;
 use super::candidacy::Objection;
 use super::overruling::Overruling;
 use super::rules::{Ground, Grounds, REPLAY_TOLERANCE, Verdict, missing_bytes};
-use crate::types::{Claim, NodeName, Nodes, Position, Reach, Stored, Vote, listed};
+use crate::types::{NodeName, Nodes, Position, Reach, Stored, SyncRecord, Vote, listed};
 
 /// Why the WAL of a node that has reported its position is hidden all the same.
 pub const UNREACHED: &str = "its port cannot be reached";
@@ -49,7 +49,7 @@ pub fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands: &dyn C
     Explanation { text: verdict_text(verdict, candidate), command }
 }
 
-/// The same with pgbaton's own command. `program` is how pgbaton is called for this resource.
+/// Like `explain_verdict`, with pgbaton's own command. `program` is how pgbaton is called for this resource.
 pub fn advise(verdict: &Verdict, candidate: &NodeName, program: &str) -> Explanation {
     let command = match verdict {
         // Without a name, the command prefers the cluster's timelines.
@@ -144,9 +144,9 @@ impl fmt::Display for Grounds {
             }
             Ground::LeftOut(_) => Ok(()),
         })?;
-        self.claim
+        self.sync_record
             .iter()
-            .try_for_each(|claim| write!(f, "; every acknowledged commit is on {claim}, and so on a voter"))
+            .try_for_each(|sync_record| write!(f, "; every acknowledged commit is on {sync_record}, and so on a voter"))
     }
 }
 
@@ -182,8 +182,8 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
 
 fn objection_text(found: &Objection, node: &NodeName) -> String {
     match found {
-        Objection::Disqualified(lacks) => format!(
-            "{node} is not promoted: {lacks}; start the node that has that WAL, or accept its loss (from then on, start that \
+        Objection::Disqualified(disqualification) => format!(
+            "{node} is not promoted: {disqualification}; start the node that has that WAL, or accept its loss (from then on, start that \
              node only while {node} is running)"
         ),
         Objection::LacksTimeline { ours, theirs, primary } => format!(
@@ -204,23 +204,23 @@ fn objection_text(found: &Objection, node: &NodeName) -> String {
             "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
              that is the one to keep, forget the last primary"
         ),
-        Objection::Uncovered { claim, missing } => uncovered_in_words(node, claim, missing),
-        Objection::UnreadableClaim { text } => format!(
+        Objection::Uncovered { sync_record, missing } => uncovered_in_words(node, sync_record, missing),
+        Objection::UnreadableSyncRecord { text } => format!(
             "{node} is not promoted: the record of synchronous commits cannot be read ('{text}'); upgrade pgbaton if a \
              newer one wrote it, or start all nodes and remove it"
         ),
     }
 }
 
-fn uncovered_in_words(node: &NodeName, claim: &Claim, missing: &Nodes) -> String {
-    let (names, needed) = (listed(missing, ", "), missing.len() + 1 - claim.copies);
-    match claim.nodes.len() {
+fn uncovered_in_words(node: &NodeName, sync_record: &SyncRecord, missing: &Nodes) -> String {
+    let (names, needed) = (listed(missing, ", "), missing.len() + 1 - sync_record.copies);
+    match sync_record.nodes.len() {
         1 => format!(
             "{node} is not promoted: only {names} has all acknowledged commits, it was left alone; start {names}, or \
              give up what it alone holds"
         ),
         _ => format!(
-            "{node} may lack acknowledged commits: each is on at least {claim}, and {names} report no position; start \
+            "{node} may lack acknowledged commits: each is on at least {sync_record}, and {names} report no position; start \
              {needed} of those, or give up what they alone may hold"
         ),
     }

@@ -17,7 +17,7 @@ use std::convert::Infallible;
 use crate::policy::election::ballots::{Ballots, vote_of};
 use crate::policy::election::candidacy::{OnRecord, may_fetch, objection};
 use crate::policy::election::count::{Questions, Round, verdict};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::{Scores, are_corrected, correct, pacemaker_insists};
 use crate::policy::overview::facts::{Overview, Published};
@@ -60,7 +60,7 @@ impl<'a> Election<'a> {
         Election { overview, witnessed: &published.witnessed, ballots, reachability: Reachability::default(), voters }
     }
 
-    /// The same, where no WAL is fetched from a node that is out of the candidate's reach.
+    /// The forecast where no WAL is fetched from a node that is out of the candidate's reach.
     pub fn with(self, reachability: &Reachability) -> Self {
         Election { reachability: reachability.clone(), ..self }
     }
@@ -102,8 +102,8 @@ impl<'a> Election<'a> {
 
     /// The verdict if Pacemaker picked this candidate, for the first time or despite corrected scores.
     pub fn verdict(&self, candidate: &NodeName, insists: bool) -> Verdict {
-        let (vote, durable) = (&self.vote(candidate), &self.overview.durable);
-        let round = Round { candidate, vote, among: &self.voters, ballots: &self.ballots, durable, insists };
+        let (vote, records) = (&self.vote(candidate), &self.overview.records);
+        let round = Round { candidate, vote, among: &self.voters, ballots: &self.ballots, records, insists };
         let Ok(verdict) = verdict(round, self);
         self.reachability.applied_to(verdict, candidate)
     }
@@ -166,7 +166,7 @@ impl<'a> Election<'a> {
     }
 
     fn record(&self) -> OnRecord {
-        OnRecord { witnessed: self.witnessed.clone(), ..self.overview.durable.on_record() }
+        OnRecord { witnessed: self.witnessed.clone(), ..self.overview.records.on_record() }
     }
 }
 
@@ -191,7 +191,7 @@ impl Questions for Election<'_> {
         server.version.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
     }
 
-    fn on_record(&self, _: &Durable, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, Infallible> {
+    fn on_record(&self, _: &Records, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, Infallible> {
         Ok(self.record())
     }
 }
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
     use crate::policy::election::candidacy::Disqualification;
     use crate::policy::overview::sample::{self, Change, node, server};
-    use crate::types::{Claim, Lsn, Recorded};
+    use crate::types::{Lsn, Recorded, SyncRecord};
 
     /// The winner after the loss of srv1, under a scheduler that takes the highest score.
     fn winner(overview: &Overview) -> Option<String> {
@@ -247,10 +247,11 @@ mod tests {
         let third_banned: Change = |it| it.status.members[2].unpromotable_by = Some("ban".to_owned());
         let third_in_maintenance: Change = |it| it.status.members[2].in_maintenance = true;
         let unscored: Change = |it| it.status.members.iter_mut().for_each(|it| it.score = Some(Score::NEVER));
-        let alone: Change = |it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv1")));
+        let alone: Change =
+            |it| it.records.sync_record = Recorded::Present(SystemId(7), SyncRecord::alone(&node("srv1")));
         let struck: Change = |it| {
             let lacks = Disqualification { from: None, since: String::new(), why: String::new() };
-            it.durable.lacks.extend(["srv2", "srv3"].map(|name| (node(name), lacks.clone())));
+            it.records.disqualifications.extend(["srv2", "srv3"].map(|name| (node(name), lacks.clone())));
         };
         for (changes, expected) in [
             (&[][..], Some("srv2")),

@@ -62,10 +62,10 @@ pub fn doubt_about_winner(overview: &Overview, forecast: &Forecast, reachability
     let (winner, verdict) = forecast.winner.as_ref()?;
     let has_failed =
         overview.status.failures.iter().any(|it| it.action == "promote" && it.resource == overview.definition.resource);
-    if let Verdict::CatchUp { from, .. } = verdict {
-        if has_failed || overview.is_silent(from) {
-            return Some(format!("the fetch from {from} may fail; see \"If the fetch fails\" in pgbaton-election(7)"));
-        }
+    if let Verdict::CatchUp { from, .. } = verdict
+        && (has_failed || overview.is_silent(from))
+    {
+        return Some(format!("the fetch from {from} may fail; see \"If the fetch fails\" in pgbaton-election(7)"));
     }
     let witness = reachability.0.keys().find(|node| reachability.has_no_route(node, winner))?;
     Some(format!("{witness} cannot connect to the port of {winner}, so clients and standbys may not either"))
@@ -106,7 +106,7 @@ pub fn outsider(overview: &Overview) -> Option<&NodeName> {
 fn is_recorded(overview: &Overview, node: &NodeName) -> bool {
     let is_on = |timeline| overview.server(node).is_none_or(|server| server.position.timeline == timeline);
     overview
-        .durable
+        .records
         .record
         .as_ref()
         .is_some_and(|record| record.primary == *node && is_on(record.history.last().timeline))
@@ -121,7 +121,13 @@ pub fn interruption(overview: &Overview) -> Option<String> {
 
 /// Without monitors, a primary records no standby as left behind. The record of synchronous commits stays true.
 pub fn unwatched_loss(overview: &Overview) -> Option<String> {
-    let last = overview.durable.record.as_ref().filter(|_| overview.durable.claim.claim().is_none())?.primary.as_str();
+    let last = overview
+        .records
+        .record
+        .as_ref()
+        .filter(|_| overview.records.sync_record.sync_record().is_none())?
+        .primary
+        .as_str();
     (overview.status.member(last)?.presence != Presence::Online && overview.status.is_unwatched(last))
         .then(|| format!("the last primary {last} is away, and nobody has watched whether the standbys kept up"))
 }
@@ -145,9 +151,9 @@ fn planned_interruption(overview: &Overview) -> Option<String> {
 /// What is gone after this promotion.
 pub fn loss(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String {
     let best = if let Verdict::CatchUp { from, .. } = verdict { from } else { winner };
-    let recorded = overview.durable.claim.for_system(|| overview.server(winner).map(|server| server.system));
-    match (recorded.claim(), overview.behind(best).map(size)) {
-        (Some(claim), _) => format!("no synchronous commit that was acknowledged: each is on {claim}"),
+    let recorded = overview.records.sync_record.for_system(|| overview.server(winner).map(|server| server.system));
+    match (recorded.sync_record(), overview.behind(best).map(size)) {
+        (Some(sync_record), _) => format!("no synchronous commit that was acknowledged: each is on {sync_record}"),
         (None, Some(bytes)) => {
             format!("what {best} has not received by then: {bytes} at {} UTC", overview.at.time_of_day())
         }

@@ -3,8 +3,8 @@
 use core::net::IpAddr;
 
 use super::cures;
-use super::facts::{Admission, Facts};
-use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use super::facts::{Admission, ClusterFacts};
+use super::finding::{Checked, FindingList, Grade, Skip, only_if};
 use crate::policy::clients::listening;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::overview::unreachable;
@@ -20,7 +20,7 @@ pub enum Hindrance {
     ReadOnly,
 }
 
-pub fn hindrance(facts: &Facts) -> Option<Hindrance> {
+pub fn hindrance(facts: &ClusterFacts) -> Option<Hindrance> {
     let is_closed = facts.addresses_of_database().iter().any(|address| facts.closed.contains(address));
     if is_closed || unreached_primary(facts).is_some() {
         return Some(Hindrance::Unreachable);
@@ -32,7 +32,7 @@ pub fn hindrance(facts: &Facts) -> Option<Hindrance> {
     admission.is_read_only.then_some(Hindrance::ReadOnly)
 }
 
-pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn not_listening(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_status()?;
     let Some(Member { name, .. }) = facts.overview.leader() else { return only_if(false) };
     let Some(address) = facts.closed.first() else { return Ok(()) };
@@ -44,12 +44,12 @@ pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
          '{}', and a server starts without the virtual address",
         excerpt(list)
     );
-    sheet.add(grade, cause).on(name).cure(cures::listen_everywhere_now(facts, name, Some(Role::Primary)));
+    findings.add(grade, cause).on(name).cure(cures::listen_everywhere_now(facts, name, Some(Role::Primary)));
     Ok(())
 }
 
 /// The primary and its standbys, if they cannot connect to it and no mistake in the configuration explains that.
-pub fn unreached_primary(facts: &Facts) -> Option<(&NodeName, Vec<&NodeName>)> {
+pub fn unreached_primary(facts: &ClusterFacts) -> Option<(&NodeName, Vec<&NodeName>)> {
     let overview = &facts.overview;
     let (primary, standbys) = unreachable::primary(overview, &facts.reachability)?;
     let list = overview.server(primary).and_then(|server| server.listens_on.as_deref());
@@ -60,7 +60,7 @@ pub fn unreached_primary(facts: &Facts) -> Option<(&NodeName, Vec<&NodeName>)> {
 }
 
 /// Whether a standby reaches the primary's node, and has a host in `primary_conninfo` that is no virtual address.
-fn looks_elsewhere(facts: &Facts, standby: &NodeName, primary: &NodeName) -> bool {
+fn looks_elsewhere(facts: &ClusterFacts, standby: &NodeName, primary: &NodeName) -> bool {
     let host = facts.next_starts.get(standby).and_then(|next| next.upstream.as_deref()).unwrap_or_default();
     let may_be_virtual = match host.parse::<IpAddr>() {
         Ok(address) => facts.addresses.contains(&address),
@@ -70,7 +70,7 @@ fn looks_elsewhere(facts: &Facts, standby: &NodeName, primary: &NodeName) -> boo
 }
 
 /// Only the primary's own node can see what its standbys lack.
-pub(super) fn primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn primary(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     let Some((primary, standbys)) = unreached_primary(facts) else { return Ok(()) };
     let cause = format!(
@@ -78,12 +78,12 @@ pub(super) fn primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
         listed(standbys, " and "),
         facts.port()
     );
-    sheet.error(cause).about(primary).on(primary).cure(facts.own("switchover"));
+    findings.error(cause).about(primary).on(primary).cure(facts.own("switchover"));
     Ok(())
 }
 
 /// It stands before the ban, whose removal would only bring the same primary back.
-pub(super) fn source(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn source(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     if let Some(node) = unreachable::awaited_source(&facts.overview, &facts.published, &facts.reachability) {
         let cause = format!(
@@ -91,12 +91,12 @@ pub(super) fn source(facts: &Facts, sheet: &mut Sheet) -> Checked {
              or give that WAL up",
             facts.port()
         );
-        sheet.error(cause).about(node).see(facts.own("accept-loss --dry-run"));
+        findings.error(cause).about(node).see(facts.own("accept-loss --dry-run"));
     }
     Ok(())
 }
 
-pub(super) fn standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn standbys(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     let Some(primary) = facts.overview.leader().map(|it| &it.name) else { return only_if(false) };
     for Member { name, .. } in facts.overview.status.members.iter().filter(|it| it.holds_its_port()) {
@@ -106,13 +106,13 @@ pub(super) fn standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
                  and the firewalls",
                 facts.port()
             );
-            sheet.warn(cause).about(name).on(name).see(facts.own("doctor"));
+            findings.warn(cause).about(name).on(name).see(facts.own("doctor"));
         }
     }
     Ok(())
 }
 
-pub(super) fn connections(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn connections(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     const HOLDERS: &str = "SELECT usename, datname, state, count(*) FROM pg_stat_activity GROUP BY 1, 2, 3";
     // A monitor's session is idle between two statements.
     const END_IDLE: &str = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE state ~ $$^idle$$ \
@@ -124,7 +124,7 @@ pub(super) fn connections(facts: &Facts, sheet: &mut Sheet) -> Checked {
              or raise it",
             admission.allowed
         );
-        let finding = sheet.error(cause).on(primary);
+        let finding = findings.error(cause).on(primary);
         let condition = "all idle sessions may be ended, which rolls back their open transactions";
         finding.last_resort_on(primary, condition, cures::psql(facts, &[END_IDLE]));
         finding.see(cures::psql(facts, &[HOLDERS]));
@@ -132,14 +132,14 @@ pub(super) fn connections(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn read_only(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn read_only(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     const PLACE: &str = "SELECT name, source, sourcefile FROM pg_settings WHERE name ~ $$_read_only$$";
     let (primary, admission) = admission(facts)?;
     if admission.is_read_only {
         let cause = format!(
             "writes on {primary} fail: default_transaction_read_only is on in all databases; turn it off where it is set"
         );
-        let finding = sheet.error(cause).on(primary);
+        let finding = findings.error(cause).on(primary);
         finding.last_resort_on(primary, "nobody has stopped the writes on purpose", allow_writes(facts, admission));
         finding.see(cures::psql(facts, &[PLACE]));
     }
@@ -147,7 +147,7 @@ pub(super) fn read_only(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Undoes the value that takes precedence. `ALTER SYSTEM` would leave a shared one in force on the next primary.
-fn allow_writes(facts: &Facts, admission: &Admission) -> String {
+fn allow_writes(facts: &ClusterFacts, admission: &Admission) -> String {
     const NAME: &str = "default_transaction_read_only";
     if !admission.read_only_in.is_empty() {
         let mut statements = vec![format!("SET {NAME} = off")];
@@ -166,7 +166,7 @@ fn allow_writes(facts: &Facts, admission: &Admission) -> String {
     cures::alter_system(facts, NAME, "off")
 }
 
-fn admission(facts: &Facts) -> Result<(&NodeName, &Admission), Skip> {
+fn admission(facts: &ClusterFacts) -> Result<(&NodeName, &Admission), Skip> {
     facts.require_status()?;
     let primary = facts.overview.leader().ok_or(Skip::Inapplicable)?;
     Ok((&primary.name, facts.admission.as_ref().map_err(|why| &why.text)?))

@@ -11,16 +11,16 @@ use crate::policy::silence::Complaint;
 const CUT_OFF: Change = |it| [1, 2].into_iter().for_each(|index| server(it, index).streams = Some(false));
 
 /// The first node of each pair cannot connect to the second.
-fn facts(changes: &[Change], failures: &[(&str, &str)]) -> Facts {
+fn facts(changes: &[Change], failures: &[(&str, &str)]) -> ClusterFacts {
     let report = |(from, to): &(&str, &str)| {
         (node(from), vec![Unreached { node: node(to), is_cut_off: *to == "srv1", has_other_route: false }])
     };
     let overview = changed(changes);
     let reachability = unreachable::current(&overview, Reachability(failures.iter().map(report).collect()));
-    Facts { reachability, ..Facts::of(overview, "pgbaton".to_owned()) }
+    ClusterFacts { reachability, ..ClusterFacts::of(overview, "pgbaton".to_owned()) }
 }
 
-fn first_issue(facts: &Facts) -> &'static str {
+fn first_issue(facts: &ClusterFacts) -> &'static str {
     Findings::of(facts).issues(facts).first().map_or("", |issue| issue.row.id)
 }
 
@@ -45,7 +45,7 @@ fn a_standby_out_of_reach_does_not_take_over_on_its_own_word() {
 #[test]
 fn a_client_needs_a_connection_that_may_write() {
     for (used, is_read_only, id) in [(96, false, ""), (97, false, "no-connections"), (0, true, "read-only")] {
-        let facts = Facts {
+        let facts = ClusterFacts {
             admission: Ok(Admission { used, allowed: 97, is_read_only, ..Admission::default() }),
             ..facts(&[], &[])
         };
@@ -80,8 +80,9 @@ fn the_address_that_create_has_made_is_the_databases_although_no_setting_names_i
 fn a_late_answer_is_an_error_only_if_more_is_known_and_forbids_a_switchover_anyway() {
     let mut facts = facts(&[], &[]);
     facts.streaming = vec![(node("srv2"), Err(Complaint::unanswered(std::time::Duration::from_secs(1)).into()))];
-    let grade =
-        |facts: &Facts| Findings::of(facts).checks(&[]).iter().find(|it| it.check.id == "replication").unwrap().grade;
+    let grade = |facts: &ClusterFacts| {
+        Findings::of(facts).checks(&[]).iter().find(|it| it.check.id == "replication").unwrap().grade
+    };
     assert_eq!((grade(&facts), facts.busy_nodes()), (Grade::Unchecked, vec![node("srv2")]));
     assert!(permit(&Findings::of(&facts), &facts.overview, Operation::TakeOver(&node("srv2"))).is_err());
     facts.silent_ports.push(node("srv2"));

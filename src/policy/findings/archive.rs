@@ -1,8 +1,8 @@
 //! What keeps WAL from the archive, or would keep a restore from getting past some of it.
 
 use super::cures::about_archiver;
-use super::facts::Facts;
-use super::sheet::{Checked, Sheet};
+use super::facts::ClusterFacts;
+use super::finding::{Checked, FindingList};
 use super::warnings::{require_reports, warnings};
 use crate::policy::archive::readings::{ArchiveCause, ArchiveGap, Backlog, NotFetched};
 use crate::policy::warnings::{Warning, retained_by_none};
@@ -10,7 +10,7 @@ use crate::types::{Moment, size, span};
 
 const READ_ARCHIVE: &str = "man pgbaton-archive";
 
-pub(super) fn behind(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn behind(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::ArchiveBehind(backlog) = warning else { continue };
@@ -26,12 +26,12 @@ pub(super) fn behind(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let is_aside = backlog.cause == ArchiveCause::SetAside;
         let effect = if is_aside { "the archive may have a gap" } else { "the volume will fill up" };
         let cause = format!("{cause}: {} of WAL waits, {oldest} for {waited}; {effect}", size(*bytes));
-        sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
+        findings.warn(cause).on(node).see(about_archiver(facts, backlog));
     }
     Ok(())
 }
 
-pub(super) fn gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn gaps(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let cause = match warning {
@@ -65,23 +65,23 @@ pub(super) fn gaps(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ),
             _ => continue,
         };
-        sheet.warn(cause).see(READ_ARCHIVE);
+        findings.warn(cause).see(READ_ARCHIVE);
     }
     Ok(())
 }
 
-pub(super) fn not_retained(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn not_retained(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     let Some(primary) = facts.overview.leader() else { return Ok(()) };
     let standbys = facts.overview.status.members.iter().filter(|it| it.role.is_some() && it.name != primary.name);
     let standbys: Vec<_> = standbys.map(|member| &member.name).collect();
-    if let Some(oldest) = retained_by_none(&facts.forewarnings.reports, &standbys, facts.overview.at) {
+    if let Some(oldest) = retained_by_none(&facts.node_warnings.reports, &standbys, facts.overview.at) {
         let primary = &primary.name;
         let cause = format!(
             "a failover would leave a gap in the archive: only {primary} still has the unarchived WAL from {oldest} on, \
              because the standbys cannot retain that much; mend the archiving"
         );
-        sheet.warn(cause).see(READ_ARCHIVE);
+        findings.warn(cause).see(READ_ARCHIVE);
     }
     Ok(())
 }

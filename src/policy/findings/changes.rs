@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::cures;
-use super::facts::Facts;
-use super::sheet::{Checked, Grade, Sheet, only_if};
+use super::facts::ClusterFacts;
+use super::finding::{Checked, FindingList, Grade, only_if};
 use crate::policy::change::cure::{self, Cure};
 use crate::policy::commands::schedule::LATE;
 use crate::policy::next_start::{Harm, NextStart};
@@ -16,43 +16,43 @@ use crate::types::{NodeName, listed};
 const READ_PARAMETERS: &str = "man ocf_pgbaton_postgresql";
 
 /// A reload cannot refuse a wrong value.
-pub(super) fn parameters(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn parameters(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let parameters = &facts.parameters;
     let mut told = None;
     if let Err(failure) = parameters.sync() {
-        sheet.error(format!("{failure}; until then commits may be asynchronous")).see(READ_PARAMETERS);
+        findings.error(format!("{failure}; until then commits may be asynchronous")).see(READ_PARAMETERS);
         told = Some(failure.to_string());
-    } else if commits::are_managed(&facts.overview) {
-        if let Some(complaint) = Wish::complaint(parameters) {
-            sheet.error(complaint).see(READ_PARAMETERS);
-        }
+    } else if commits::are_managed(&facts.overview)
+        && let Some(complaint) = Wish::complaint(parameters)
+    {
+        findings.error(complaint).see(READ_PARAMETERS);
     }
     for complaint in facts.overview.definition.complaints().into_iter().filter(|it| Some(it) != told.as_ref()) {
-        sheet.warn(complaint).in_doctor(Grade::Error).see(READ_PARAMETERS);
+        findings.warn(complaint).in_doctor(Grade::Error).see(READ_PARAMETERS);
     }
     let priorities = parameters.failover_priority().unwrap_or_default();
     for node in priorities.nodes().filter(|node| facts.overview.status.member(node.as_str()).is_none()) {
         let cause = format!("failover_priority names {node}, which is no node; correct or remove that");
-        sheet.normal(cause).in_doctor(Grade::Warning);
+        findings.normal(cause).in_doctor(Grade::Warning);
     }
     Ok(())
 }
 
-pub(super) fn settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn settings(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     for member in &facts.overview.status.members {
         if let Some(why) = facts.published.about(member).and_then(|about| about.refusal.as_ref()) {
             let cause = format!("the settings are not in effect on {}: {why}", member.name);
-            sheet.warn(cause).about(&member.name).see(facts.own("settings diff"));
+            findings.warn(cause).about(&member.name).see(facts.own("settings diff"));
         }
     }
     Ok(())
 }
 
-pub(super) fn hba(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn hba(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     for Member { name, .. } in facts.overview.status.members.iter().filter(|member| member.role.is_some()) {
         if let Some(why) = facts.hba.get(name).and_then(|report| report.refusal.as_ref()) {
-            sheet
+            findings
                 .warn(format!("the parameter hba is not in effect on {name}: {why}"))
                 .about(name)
                 .see(facts.own("hba"));
@@ -61,12 +61,12 @@ pub(super) fn hba(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn next_start(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn next_start(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     for (node, next) in next_starts(facts) {
         let running = facts.overview.server(node).and_then(|server| server.listens_on.as_deref());
         let Some(harm) = next.harm(node, running, &facts.addresses, facts.binds_nonlocal) else { continue };
-        let finding = sheet.warn(harm.to_string()).in_doctor(Grade::Error).about(node).on(node);
+        let finding = findings.warn(harm.to_string()).in_doctor(Grade::Error).about(node).on(node);
         match harm {
             Harm::Mistake { .. } => finding.see(facts.own("doctor")),
             Harm::Unreachable { .. } => finding.cure(cures::listen_everywhere(facts)),
@@ -76,7 +76,7 @@ pub(super) fn next_start(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Unlike the check `replication`, this knows of all nodes, but only by the addresses of their names.
-pub(super) fn shut_out_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn shut_out_standbys(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     let overview = &facts.overview;
     let Some(primary) = overview.leader() else { return only_if(false) };
@@ -90,7 +90,7 @@ pub(super) fn shut_out_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let shut_out = next.shuts_out.iter().filter(|it| member(it).is_some_and(|it| overview.is_expected(it)));
         let names = listed(shut_out, ", ");
         if !names.is_empty() {
-            sheet
+            findings
                 .warn(format!(
                     "pg_hba.conf on {node} admits no replication from {names}, which could not follow it; \
                  correct that file, or give all nodes the same with {} on the primary",
@@ -106,12 +106,12 @@ pub(super) fn shut_out_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// A report stays after its instance was stopped.
-fn next_starts(facts: &Facts) -> impl Iterator<Item = (&NodeName, &NextStart)> {
+fn next_starts(facts: &ClusterFacts) -> impl Iterator<Item = (&NodeName, &NextStart)> {
     let runs = |node: &NodeName| facts.overview.status.member(node.as_str()).is_some_and(Member::holds_its_port);
     facts.next_starts.iter().filter(move |(node, _)| runs(node))
 }
 
-pub(super) fn pending_restart(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn pending_restart(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_reports()?;
     let members = &facts.overview.status.members;
     let shared = facts.parameters.settings.parse().unwrap_or_default();
@@ -122,7 +122,7 @@ pub(super) fn pending_restart(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let nodes = listed(waiting.iter().map(|member| &member.name), ", ");
     let obstacle = cure.obstacle().map(|obstacle| format!("; {obstacle}")).unwrap_or_default();
     let finding =
-        sheet.warn(format!("a restart is pending on {nodes} for {}{obstacle}", Vec::from_iter(settings).join(", ")));
+        findings.warn(format!("a restart is pending on {nodes} for {}{obstacle}", Vec::from_iter(settings).join(", ")));
     match cure {
         Cure::RemoveOverride(_) => finding.see(cure.command(&facts.program)),
         Cure::Restart | Cure::RestartInPlace | Cure::Share { .. } => finding.cure(cure.command(&facts.program)),
@@ -130,9 +130,9 @@ pub(super) fn pending_restart(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn scheduled(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn scheduled(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let overview = &facts.overview;
-    let primary = overview.durable.record.as_ref().map(|record| &record.primary);
+    let primary = overview.records.record.as_ref().map(|record| &record.primary);
     for entry in &facts.scheduled {
         let is_away = overview.status.member(entry.node.as_str()).is_none_or(|it| it.presence == Presence::Offline);
         let why = match entry.outcome.clone().or_else(|| entry.objection(overview.at, primary)) {
@@ -140,7 +140,7 @@ pub(super) fn scheduled(facts: &Facts, sheet: &mut Sheet) -> Checked {
             None if is_away => format!("its timer is on {}, which is away", entry.node),
             None => continue,
         };
-        let finding = sheet.warn(format!("{}: {why}", entry.in_words()));
+        let finding = findings.warn(format!("{}: {why}", entry.in_words()));
         if entry.has_begun() && !is_away && overview.at.since(entry.at) <= LATE {
             finding.on(&entry.node).see(format!("systemctl status pgbaton-scheduled@{}", entry.at.0));
         } else {

@@ -1,7 +1,7 @@
 //! Commands that several rules advise, with this cluster's names in them. They are Pacemaker's own, which users of both
 //! pcs and crmsh have.
 
-use super::facts::Facts;
+use super::facts::ClusterFacts;
 use crate::policy::archive::readings::{ArchiveCause, Backlog};
 use crate::policy::overview::pacemaker::FailedAction;
 use crate::types::Element;
@@ -12,7 +12,7 @@ pub const READ_OPERATIONS: &str = "man pgbaton-operations";
 
 /// Runs statements on the server of the node that it is typed on, as the system user, whose role `initdb` has made a
 /// superuser.
-pub fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
+pub fn psql(facts: &ClusterFacts, statements: &[impl AsRef<str>]) -> String {
     let (parameters, port) = (&facts.parameters, facts.port().to_string());
     let program = parameters.bindir.join("psql").display().to_string();
     let mut words = vec![program.as_str()];
@@ -28,7 +28,7 @@ pub fn identifier(name: &str) -> String {
 }
 
 /// Shows the last lines that the agent has logged on the node that it is typed on.
-pub fn agents_log(facts: &Facts) -> String {
+pub fn agents_log(facts: &ClusterFacts) -> String {
     format!("journalctl -n 20 _UID=0 -t 'pgbaton({})'", facts.resource())
 }
 
@@ -38,7 +38,7 @@ pub fn clean_up(FailedAction { resource, node, .. }: &FailedAction) -> String {
 }
 
 /// Removes a meta attribute of the resource. `crm_resource` looks for it on the clone, too.
-pub fn unset_meta(facts: &Facts, name: &str) -> String {
+pub fn unset_meta(facts: &ClusterFacts, name: &str) -> String {
     format!("crm_resource -r {} --meta --delete-parameter {name}", facts.resource())
 }
 
@@ -47,7 +47,7 @@ pub fn set_meta(id: &str, name: &str, value: &str) -> String {
     format!("crm_resource -r {} --meta --set-parameter {name} --parameter-value {value}", for_shell(id))
 }
 
-pub fn set_parameter(facts: &Facts, name: &str, value: &str) -> String {
+pub fn set_parameter(facts: &ClusterFacts, name: &str, value: &str) -> String {
     format!("crm_resource -r {} --set-parameter {name} --parameter-value {value}", facts.resource())
 }
 
@@ -62,7 +62,7 @@ pub(super) fn enable(id: &str) -> String {
 }
 
 /// Overrides a setting on the node that it is typed on.
-pub(super) fn alter_system(facts: &Facts, name: &str, value: &str) -> String {
+pub(super) fn alter_system(facts: &ClusterFacts, name: &str, value: &str) -> String {
     psql(facts, &[format!("ALTER SYSTEM SET {name} = $${value}$$").as_str(), "SELECT pg_reload_conf()"])
 }
 
@@ -82,18 +82,18 @@ pub fn add_operation(primitive: &str, name: &str, interval: &str, options: &[(&s
 
 /// Has the server of the node that it is typed on listen on all addresses after its next start. The parameter `settings`
 /// cannot do it, since each node may have addresses of its own.
-pub fn listen_everywhere(facts: &Facts) -> String {
+pub fn listen_everywhere(facts: &ClusterFacts) -> String {
     psql(facts, &[r#"ALTER SYSTEM SET listen_addresses = "*""#, "SELECT pg_reload_conf()"])
 }
 
-/// The same, with that start. A switchover would be refused if the standbys cannot reach the primary.
-pub fn listen_everywhere_now(facts: &Facts, node: &NodeName, role: Option<Role>) -> String {
+/// Like `listen_everywhere`, with that start. A switchover would be refused if the standbys cannot reach the primary.
+pub fn listen_everywhere_now(facts: &ClusterFacts, node: &NodeName, role: Option<Role>) -> String {
     let how = if role == Some(Role::Primary) { " --in-place" } else { "" };
     format!("{} && {}", listen_everywhere(facts), facts.own(&format!("restart{how} {node}")))
 }
 
 /// Only the administrator can mend an archive. The command shows what is wrong with it.
-pub(super) fn about_archiver(facts: &Facts, backlog: &Backlog) -> String {
+pub(super) fn about_archiver(facts: &ClusterFacts, backlog: &Backlog) -> String {
     let log = for_shell(&backlog.log);
     match backlog.cause {
         ArchiveCause::NoCommand => "man pgbaton-backups".to_owned(),

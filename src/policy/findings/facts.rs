@@ -4,7 +4,7 @@ use core::net::IpAddr;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::sheet::{Checked, Grade, Sheet, Skip};
+use super::finding::{Checked, FindingList, Grade, Skip};
 use crate::parameters::Parameters;
 use crate::policy::clients::address::Part;
 use crate::policy::clients::listening::is_meant_for;
@@ -28,13 +28,13 @@ use crate::policy::site::report::is_standby;
 use crate::policy::standby::lag::ReplayLags;
 use crate::policy::sync::zones::Zones;
 use crate::policy::upgrade::rollback::WayBack;
-use crate::policy::warnings::{Collations, Forewarnings};
+use crate::policy::warnings::{Collations, NodeWarnings};
 use crate::types::ReasonKind;
 use crate::types::{Follow, HbaReport, NodeName, Order};
 
 /// Everything that was gathered, the cheapest first.
 #[derive(Debug)]
-pub struct Facts {
+pub struct ClusterFacts {
     /// The resource and Pacemaker's status. It has the servers' answers if they were asked.
     pub overview: Overview,
     pub parameters: Parameters,
@@ -47,7 +47,7 @@ pub struct Facts {
     pub addresses: Vec<IpAddr>,
     /// The resources that make up those.
     pub address_parts: Vec<Part>,
-    /// The same with those that no colocation ties to the primary.
+    /// Like `address_parts`, with those that no colocation ties to the primary.
     pub all_address_parts: Vec<Part>,
     pub zones: Option<Zones>,
     pub scheduled: Vec<Scheduled>,
@@ -65,7 +65,7 @@ pub struct Facts {
     pub reasons: Reasons,
     pub replay_lags: ReplayLags,
     pub hba: BTreeMap<NodeName, HbaReport>,
-    pub forewarnings: Forewarnings,
+    pub node_warnings: NodeWarnings,
     pub next_starts: BTreeMap<NodeName, NextStart>,
     /// `None` with one site.
     pub sites: Option<Sites>,
@@ -173,11 +173,11 @@ pub struct UnfinishedChange {
     pub has_marks: bool,
 }
 
-impl Facts {
+impl ClusterFacts {
     /// Nothing but an overview.
     pub fn of(overview: Overview, program: String) -> Self {
         let unknown = || "only doctor examines that".to_owned();
-        Facts {
+        ClusterFacts {
             parameters: overview.definition.parameters(),
             overview,
             program,
@@ -198,7 +198,7 @@ impl Facts {
             replay_lags: ReplayLags::default(),
             replay_times: BTreeMap::new(),
             hba: BTreeMap::new(),
-            forewarnings: Forewarnings::default(),
+            node_warnings: NodeWarnings::default(),
             next_starts: BTreeMap::new(),
             sites: None,
             binds_nonlocal: false,
@@ -313,7 +313,7 @@ impl Facts {
         self.sites.as_ref().map(|sites| &sites.view)
     }
 
-    /// The same, if this is the standby site.
+    /// Like `site_view`, if this is the standby site.
     pub fn standby_site(&self) -> Option<&View> {
         self.site_view().filter(|view| is_standby(view, &self.overview))
     }
@@ -359,31 +359,31 @@ impl Facts {
     }
 
     /// Enters the servers that have not answered as unchecked.
-    pub fn note_silent_servers(&self, sheet: &mut Sheet) {
+    pub fn note_silent_servers(&self, findings: &mut FindingList) {
         for (node, answer) in &self.servers {
             if let Err(silence) = answer {
-                sheet.unchecked(silence.about(node).text);
+                findings.unchecked(silence.about(node).text);
             }
         }
     }
 
     /// A column's value on each server. Those that have not told it are entered as unchecked.
-    pub fn values(&self, column: &str, sheet: &mut Sheet) -> Vec<(&NodeName, &str)> {
+    pub fn values(&self, column: &str, findings: &mut FindingList) -> Vec<(&NodeName, &str)> {
         let mut values = Vec::new();
         for (node, answer) in &self.servers {
             match answer.as_ref().map(|pairs| pairs.get(column)) {
                 Ok(Some(value)) => values.push((node, value.as_str())),
-                Ok(None) => sheet.unchecked(format!("{node} does not tell that to this node; run doctor there")),
-                Err(silence) => sheet.unchecked(silence.about(node).text),
+                Ok(None) => findings.unchecked(format!("{node} does not tell that to this node; run doctor there")),
+                Err(silence) => findings.unchecked(silence.about(node).text),
             }
         }
         values
     }
 
-    /// The same, with each value once and the list of the nodes that have it.
-    pub fn grouped(&self, column: &str, sheet: &mut Sheet) -> Vec<(&str, String)> {
+    /// Like `values`, with each value once and the list of the nodes that have it.
+    pub fn grouped(&self, column: &str, findings: &mut FindingList) -> Vec<(&str, String)> {
         let mut groups: Vec<(&str, String)> = Vec::new();
-        for (node, value) in self.values(column, sheet) {
+        for (node, value) in self.values(column, findings) {
             match groups.iter_mut().find(|(other, _)| *other == value) {
                 Some((_, nodes)) => *nodes += &format!(", {node}"),
                 None => groups.push((value, node.to_string())),
@@ -393,8 +393,8 @@ impl Facts {
     }
 
     /// The list of the nodes that have this value, if any has.
-    pub fn nodes_with(&self, column: &str, value: &str, sheet: &mut Sheet) -> Option<String> {
-        self.grouped(column, sheet).into_iter().find(|(found, _)| *found == value).map(|(_, nodes)| nodes)
+    pub fn nodes_with(&self, column: &str, value: &str, findings: &mut FindingList) -> Option<String> {
+        self.grouped(column, findings).into_iter().find(|(found, _)| *found == value).map(|(_, nodes)| nodes)
     }
 
     /// The primary's node and its answer, which has this column.
@@ -409,10 +409,10 @@ impl Facts {
     }
 
     /// Whether another rule, on which a cure's safety depends, is complete and finds no error.
-    pub fn passes(&self, rule: fn(&Facts, &mut Sheet) -> Checked) -> bool {
-        let mut sheet = Sheet::default();
-        !matches!(rule(self, &mut sheet), Err(Skip::Unknown(_)))
-            && sheet.0.iter().all(|finding| matches!(finding.grade, Grade::Note | Grade::Warning))
+    pub fn passes(&self, rule: fn(&ClusterFacts, &mut FindingList) -> Checked) -> bool {
+        let mut findings = FindingList::default();
+        !matches!(rule(self, &mut findings), Err(Skip::Unknown(_)))
+            && findings.0.iter().all(|finding| matches!(finding.grade, Grade::Note | Grade::Warning))
     }
 
     /// The command that changes a setting on all nodes.

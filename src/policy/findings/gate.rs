@@ -8,8 +8,8 @@
 
 use std::fmt;
 
+use super::finding::{Grade, Scope};
 use super::row::Step;
-use super::sheet::{Grade, Scope};
 use super::views::{Findings, Found};
 use crate::policy::overview::facts::Overview;
 use crate::types::{NodeName, Role};

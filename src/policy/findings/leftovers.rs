@@ -1,8 +1,8 @@
 //! What somebody has asked of Pacemaker for a while, and what an unfinished or killed command has left in the CIB.
 
 use super::cures;
-use super::facts::Facts;
-use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
+use super::facts::ClusterFacts;
+use super::finding::{Checked, Finding, FindingList, Grade, only_if};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, RESTORED_ON};
 use crate::policy::overview::moves::{clear_command, is_spent, joining_ban_id};
@@ -10,14 +10,14 @@ use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::UPGRADE;
 use crate::types::{Role, for_shell, joined, span};
 
-pub(super) fn restore_or_target_role(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn restore_or_target_role(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     // Its target-role is no administrator's.
     only_if(facts.meta(UPGRADE).is_empty())?;
     let role = facts.meta("target-role");
     if !facts.meta(RESTORED_ON).is_empty() {
-        restore(facts, sheet);
+        restore(facts, findings);
     } else if ["stopped", "unpromoted", "slave"].iter().any(|word| role.eq_ignore_ascii_case(word)) {
-        sheet
+        findings
             .error(format!("target-role={role} allows no primary"))
             .about_all_nodes()
             .cure(cures::unset_meta(facts, "target-role"));
@@ -26,12 +26,12 @@ pub(super) fn restore_or_target_role(facts: &Facts, sheet: &mut Sheet) -> Checke
 }
 
 /// Until it is accepted, only cancelling gives up no data.
-fn restore(facts: &Facts, sheet: &mut Sheet) {
+fn restore(facts: &ClusterFacts, findings: &mut FindingList) {
     let node = facts.meta(RESTORED_ON);
     let holder = facts.overview.status.member(node).filter(|it| it.presence != Presence::Offline);
     let (accept, cancel) = (facts.own("restore --accept"), facts.own("restore --cancel"));
     let is_accepted = facts.meta(ACCEPTED_ON) == node;
-    let finding = sheet.error(match holder {
+    let finding = findings.error(match holder {
         Some(_) if is_accepted => format!("a restore on {node} is accepted, but not finished"),
         None if is_accepted => {
             format!("a restore on {node} is accepted; start that node to finish it, or restore again")
@@ -52,24 +52,26 @@ fn restore(facts: &Facts, sheet: &mut Sheet) {
     }
 }
 
-pub(super) fn constraints(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn constraints(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let overview = &facts.overview;
     for constraint @ Move { id, node, .. } in &overview.definition.moves {
         let what = if constraint.is_for_primary { "the primary" } else { "an instance" };
         let until = constraint.until.map(|end| format!(" until {} UTC", end.plain())).unwrap_or_default();
         let finding = if constraint.has_expired(overview.at) {
-            sheet.warn(format!("{id} has expired")).in_doctor(Grade::Note)
+            findings.warn(format!("{id} has expired")).in_doctor(Grade::Note)
         } else if constraint.is_switchover {
             let cause = format!("a switchover is under way, or its command was killed; {node} is preferred{until}");
-            sheet.warn(cause).in_doctor(Grade::Note)
+            findings.warn(cause).in_doctor(Grade::Note)
         } else if *id == joining_ban_id(&overview.definition.clone, node) {
-            sheet.warn(format!("{node} is being added, or that command was interrupted; it is not promoted meanwhile"))
+            findings
+                .warn(format!("{node} is being added, or that command was interrupted; it is not promoted meanwhile"))
         } else if constraint.is_ban && constraint.is_for_primary && constraint.until.is_none() {
-            sheet.warn(format!("{id} keeps {what} off {node}; if that is to stay, see pgbaton-election(7) for a rule"))
+            findings
+                .warn(format!("{id} keeps {what} off {node}; if that is to stay, see pgbaton-election(7) for a rule"))
         } else if constraint.is_ban {
-            sheet.warn(format!("{id} keeps {what} off {node}{until}"))
+            findings.warn(format!("{id} keeps {what} off {node}{until}"))
         } else {
-            sheet.warn(format!("{id} binds {what} to {node}{until}"))
+            findings.warn(format!("{id} binds {what} to {node}{until}"))
         };
         // A switchover would replace this preference, or work against it.
         if !constraint.is_ban && !is_spent(overview, constraint) {
@@ -81,7 +83,7 @@ pub(super) fn constraints(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The ban of a new node must stay until that has caught up, which `node add` waits for.
-fn removal(facts: &Facts, constraint: &Move) -> String {
+fn removal(facts: &ClusterFacts, constraint: &Move) -> String {
     let node = &constraint.node;
     if constraint.id != joining_ban_id(&facts.overview.definition.clone, node) {
         return clear_command(constraint);
@@ -92,20 +94,20 @@ fn removal(facts: &Facts, constraint: &Move) -> String {
     facts.own(&format!("node add {node}{zone}"))
 }
 
-pub(super) fn bans(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn bans(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     for member in &facts.overview.status.members {
         if let Some(id) = &member.banned_by {
-            let finding = sheet.normal(format!("{id} keeps the instance off {}", member.name)).about(&member.name);
+            let finding = findings.normal(format!("{id} keeps the instance off {}", member.name)).about(&member.name);
             offer_removal(facts, id, finding);
         }
     }
     Ok(())
 }
 
-pub(super) fn bans_of_the_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn bans_of_the_primary(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     for member in &facts.overview.status.members {
         if let Some(id) = &member.unpromotable_by {
-            let finding = sheet.normal(format!("{id} keeps the primary off {}", member.name)).about(&member.name);
+            let finding = findings.normal(format!("{id} keeps the primary off {}", member.name)).about(&member.name);
             offer_removal(facts, id, finding);
         }
     }
@@ -113,7 +115,7 @@ pub(super) fn bans_of_the_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// A constraint of the administrator's own is meant to stay.
-fn offer_removal(facts: &Facts, id: &str, finding: &mut Finding) {
+fn offer_removal(facts: &ClusterFacts, id: &str, finding: &mut Finding) {
     match facts.overview.definition.moves.iter().find(|constraint| constraint.id == id) {
         Some(constraint) => finding.cure(removal(facts, constraint)),
         None => finding.cause += "; choose another node, or remove that constraint",
@@ -122,7 +124,7 @@ fn offer_removal(facts: &Facts, id: &str, finding: &mut Finding) {
 
 /// Removing an order by hand is a change of the parameters, for which Pacemaker may restart an instance. Any further
 /// request removes all of it safely, and a reload is the mildest.
-pub(super) fn request(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn request(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (overview, left) = (&facts.overview, &facts.unfinished_change);
     let cause = match &left.order {
         Some(order) if overview.at.0.abs_diff(order.time) > VALID_FOR => {
@@ -131,7 +133,7 @@ pub(super) fn request(facts: &Facts, sheet: &mut Sheet) -> Checked {
         _ if left.has_marks => "a change is being prepared after a probe, or its command was killed".to_owned(),
         _ => return Ok(()),
     };
-    let finding = sheet.warn(cause);
+    let finding = findings.warn(cause);
     let running = overview.status.members.iter().filter(|member| member.holds_its_port());
     if let Some(member) = running.min_by_key(|member| member.role == Some(Role::Primary)) {
         finding.cure(facts.own(&format!("reload {}", member.name)));
@@ -140,18 +142,18 @@ pub(super) fn request(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The nodes end a pause by themselves, but only while the parameter names the PgBouncers.
-pub(super) fn pgbouncer(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn pgbouncer(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let held = &facts.held_clients;
     if let Some((pause, removal)) = &held.pause {
         let cause = format!("a switchover or restart has paused PgBouncer {}", joined(&pause.targets, ", "));
         if facts.parameters.has_pgbouncer() {
             let longest = span(facts.parameters.pgbouncer_timeout().unwrap_or_default());
-            sheet.warn(format!("{cause}; the nodes resume it within {longest}, if they can reach it"));
+            findings.warn(format!("{cause}; the nodes resume it within {longest}, if they can reach it"));
         } else {
-            sheet.warn(format!("{cause}, and no node will resume it; type RESUME there first")).cure(removal);
+            findings.warn(format!("{cause}, and no node will resume it; type RESUME there first")).cure(removal);
         }
     } else if let Some(removal) = &held.checkpoint {
-        sheet
+        findings
             .warn("a switchover or restart waits for the primary's checkpoint, or its command was killed")
             .cure(removal);
     }

@@ -1,6 +1,6 @@
 //! What is wrong with the cluster, what cures it, and what must not be done meanwhile?
 //!
-//! [`table::TABLE`] has every rule. A rule reads [`facts::Facts`], and enters what it finds on a [`sheet::Sheet`]. The
+//! [`table::TABLE`] has every rule. A rule reads [`facts::ClusterFacts`], and enters what it finds in a [`finding::FindingList`]. The
 //! commands differ only in the facts that they gather, and in their view of the result:
 //!
 //! | view | has | used by |
@@ -18,6 +18,7 @@ mod changes;
 mod cluster;
 pub mod cures;
 pub mod facts;
+pub mod finding;
 pub mod gate;
 mod instances;
 mod leftovers;
@@ -25,7 +26,6 @@ mod maintenance;
 pub mod planned_move;
 mod quorum;
 pub mod row;
-pub mod sheet;
 mod sites;
 pub mod successors;
 pub mod table;

@@ -10,8 +10,8 @@
 //! These are no issues: a healthy cluster may have them, and no failover waits for them.
 
 use super::cures::set_parameter;
-use super::facts::{Facts, PlannedMove, Unlogged};
-use super::sheet::{Checked, Sheet, Skip, only_if};
+use super::facts::{ClusterFacts, PlannedMove, Unlogged};
+use super::finding::{Checked, FindingList, Skip, only_if};
 use crate::types::{NodeName, UnloggedData};
 
 pub(super) const READ_PATCHING: &str = "man pgbaton-patching";
@@ -19,24 +19,24 @@ pub(super) const READ_PATCHING: &str = "man pgbaton-patching";
 /// A message names so many databases.
 pub const NAMED_DATABASES: usize = 3;
 
-fn gathered(facts: &Facts) -> Result<&PlannedMove, Skip> {
+fn gathered(facts: &ClusterFacts) -> Result<&PlannedMove, Skip> {
     facts.planned_move.as_ref().ok_or_else(|| Skip::Unknown("no primary was asked".to_owned()))
 }
 
 /// A misspelt value keeps it too.
-fn keeps_unlogged(facts: &Facts) -> bool {
+fn keeps_unlogged(facts: &ClusterFacts) -> bool {
     facts.parameters.unlogged() != Ok(UnloggedData::Discard)
 }
 
 /// The nodes that might succeed the primary, and the other site.
-fn successors(facts: &Facts, primary: &NodeName) -> Vec<NodeName> {
+fn successors(facts: &ClusterFacts, primary: &NodeName) -> Vec<NodeName> {
     let mut nodes: Vec<_> = facts.overview.status.members.iter().map(|member| member.name.clone()).collect();
     nodes.retain(|node| node != primary);
     nodes.extend(facts.sites.is_some().then(NodeName::other_site));
     nodes
 }
 
-pub(super) fn unlogged(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn unlogged(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     only_if(keeps_unlogged(facts) && facts.standby_site().is_none())?;
     let PlannedMove { primary, unlogged, .. } = gathered(facts)?;
     let databases = unlogged.as_ref()?;
@@ -53,7 +53,7 @@ pub(super) fn unlogged(facts: &Facts, sheet: &mut Sheet) -> Checked {
         places.join(", "),
         set_parameter(facts, "unlogged", "discard")
     );
-    sheet.note(cause).about_all_nodes();
+    findings.note(cause).about_all_nodes();
     Ok(())
 }
 
@@ -67,7 +67,7 @@ fn in_words(Unlogged { database, relations }: &Unlogged) -> String {
 
 /// A consumer whose slot is lost has to start over, whether or not it is connected now. A standby's own slot of the
 /// same name is no copy: nothing has advanced it.
-pub(super) fn logical_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn logical_slots(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let overview = &facts.overview;
     let Some(primary) = overview.serving().map(|member| &member.name) else { return only_if(false) };
     let copied = overview.server(primary).map_or(&[][..], |server| &server.failover_slots);
@@ -99,12 +99,12 @@ pub(super) fn logical_slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
             }
             (None, _) => continue,
         };
-        sheet.normal(cause).about(&node).see(facts.own("doctor"));
+        findings.normal(cause).about(&node).see(facts.own("doctor"));
     }
     Ok(())
 }
 
-pub(super) fn collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn collations(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let PlannedMove { primary, collations, .. } = gathered(facts)?;
     let all = collations.as_ref()?;
     let Some(ours) = all.get(primary) else { return Ok(()) };
@@ -125,13 +125,13 @@ pub(super) fn collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
                  there, and let the server replay and answer"
             ),
         };
-        sheet.normal(cause).about(node).see(READ_PATCHING);
+        findings.normal(cause).about(node).see(READ_PATCHING);
     }
     Ok(())
 }
 
 /// What could not be looked at is not known to be absent.
-pub(super) fn unknown(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn unknown(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let PlannedMove { primary, unlogged, logical_slots, collations } = gathered(facts)?;
     let gaps = [
         ("unlogged data", unlogged.as_ref().err().filter(|_| keeps_unlogged(facts))),
@@ -145,7 +145,7 @@ pub(super) fn unknown(facts: &Facts, sheet: &mut Sheet) -> Checked {
     } else {
         format!("run the command on {primary}, or before a drill run the switchover there")
     };
-    sheet.normal(format!("it is not known whether {primary} has {what}: {why}; {cure}")).about_all_nodes();
+    findings.normal(format!("it is not known whether {primary} has {what}: {why}; {cure}")).about_all_nodes();
     Ok(())
 }
 
@@ -179,14 +179,14 @@ pub mod tests {
         }
     }
 
-    fn facts(planned: PlannedMove, unlogged: &str) -> Facts {
+    fn facts(planned: PlannedMove, unlogged: &str) -> ClusterFacts {
         let mut overview = changed(&[]);
         overview.definition.values.insert("unlogged".to_owned(), unlogged.to_owned());
-        Facts { planned_move: Some(planned), ..Facts::of(overview, "pgbaton".to_owned()) }
+        ClusterFacts { planned_move: Some(planned), ..ClusterFacts::of(overview, "pgbaton".to_owned()) }
     }
 
     /// The IDs that refuse a handover, a takeover by srv2 and by srv3, and that make a restart go in place.
-    fn refusals(facts: &Facts) -> [&'static str; 4] {
+    fn refusals(facts: &ClusterFacts) -> [&'static str; 4] {
         let (findings, [srv2, srv3]) = (Findings::of(facts), ["srv2", "srv3"].map(node));
         assert!(findings.issues(facts).is_empty());
         assert!(permit(&findings, &facts.overview, Operation::Restart(&node("srv1"))).is_ok());

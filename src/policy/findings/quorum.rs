@@ -1,14 +1,14 @@
 //! Quorum and fencing, without which Pacemaker promotes nobody. Where a machine is gone for good, only an administrator
 //! can know that, so these findings have a last resort.
 
-use super::facts::Facts;
-use super::sheet::{Checked, Grade, Sheet, only_if};
+use super::facts::ClusterFacts;
+use super::finding::{Checked, FindingList, Grade, only_if};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::votes::FailedFencing;
 use crate::types::{NodeName, listed};
 
 /// A part without quorum fences nobody, so there the node is merely away.
-pub(super) fn unclean_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn unclean_nodes(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_status()?;
     only_if(facts.overview.status.has_quorum)?;
     for Member { name, .. } in facts.overview.status.members.iter().filter(|it| it.presence == Presence::Unclean) {
@@ -19,7 +19,7 @@ pub(super) fn unclean_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
             let reason = reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
             cause += &format!("; that has failed {times}{reason}, so repair its fence device");
         }
-        let finding = sheet.error(cause).in_doctor(Grade::Warning).about(name);
+        let finding = findings.error(cause).in_doctor(Grade::Warning).about(name);
         if failed.is_some() {
             finding.last_resort(is_off(&[name]), format!("stonith_admin --confirm {name}"));
             // Pacemaker gives up after `stonith-max-attempts`.
@@ -32,7 +32,7 @@ pub(super) fn unclean_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Without that vote, two nodes need each other for quorum.
-pub(super) fn device(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn device(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (Some(device), Some(votes)) = (&facts.quorum_device, &facts.votes) else { return only_if(false) };
     let status = &facts.overview.status;
     let is_whole = status.members.iter().all(|it| it.is_remote || it.presence == Presence::Online);
@@ -40,9 +40,9 @@ pub(super) fn device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let Some((node, count)) = votes.of_heavy_nodes.iter().find(|(_, count)| *count > votes.spare) {
         let cause = format!("{node} has {count} votes, so no other node has quorum without it");
         if is_whole {
-            sheet.error(cause).cure("corosync-cfgtool -R");
+            findings.error(cause).cure("corosync-cfgtool -R");
         } else {
-            sheet.error(format!("{cause}; it needs them until the others are back")).see("man pgbaton-two-nodes");
+            findings.error(format!("{cause}; it needs them until the others are back")).see("man pgbaton-two-nodes");
         }
         return Ok(());
     }
@@ -53,11 +53,11 @@ pub(super) fn device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for node in &votes.without_client {
         let cause =
             format!("corosync-qdevice does not run on {node}, so the quorum device gives no vote, and {effect}");
-        sheet.add(grade, cause).on(node).cure("systemctl start corosync-qdevice");
+        findings.add(grade, cause).on(node).cure("systemctl start corosync-qdevice");
     }
     if !votes.without_vote.is_empty() {
         let nodes = listed(&votes.without_vote, " and ");
-        let finding = sheet.add(grade, format!("the quorum device gives no vote to {nodes}, so {effect}"));
+        let finding = findings.add(grade, format!("the quorum device gives no vote to {nodes}, so {effect}"));
         finding.on.clone_from(&device.host);
         // A node that is away would miss the change.
         if is_whole {
@@ -68,13 +68,13 @@ pub(super) fn device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn quorum(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn quorum(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_status()?;
     let status = &facts.overview.status;
     if status.has_quorum {
         return Ok(());
     }
-    let finding = sheet.error("this part of the cluster has no quorum; another part may have it, and a primary");
+    let finding = findings.error("this part of the cluster has no quorum; another part may have it, and a primary");
     let is_absent = |it: &&Member| !it.is_remote && matches!(it.presence, Presence::Offline | Presence::Unclean);
     let absent: Vec<_> = status.members.iter().filter(is_absent).map(|member| &member.name).collect();
     if let (Some(votes), false) = (&facts.votes, absent.is_empty()) {

@@ -1,9 +1,9 @@
 //! What a row of the table consists of.
 
-use super::facts::Facts;
-use super::sheet::{Checked, Sheet};
+use super::facts::ClusterFacts;
+use super::finding::{Checked, FindingList};
 
-pub type Rule = fn(&Facts, &mut Sheet) -> Checked;
+pub type Rule = fn(&ClusterFacts, &mut FindingList) -> Checked;
 
 /// One kind of finding.
 #[derive(Debug)]
@@ -119,7 +119,7 @@ pub(super) const fn issue(id: &'static str, rule: Rule, wanted: &'static str) ->
     issue_under(check(id, wanted), id, rule)
 }
 
-/// The same, where `doctor` has released another name for it.
+/// Like `issue`, where `doctor` has released another name for it.
 pub(super) const fn issue_under(check: Check, id: &'static str, rule: Rule) -> Row {
     Row { is_issue: true, check: Some(check), ..obstacle(id, rule) }
 }

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use super::cluster::explain_stop;
-use super::facts::Facts;
-use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use super::facts::ClusterFacts;
+use super::finding::{Checked, FindingList, Grade, Skip, only_if};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::instance_state::Activity;
 use crate::policy::overview::facts::Source;
@@ -23,13 +23,13 @@ const READ: &str = "man pgbaton-sites";
 const RECENT: Duration = Duration::from_secs(60);
 
 /// A CIB without a status has no tickets.
-fn view(facts: &Facts) -> Result<&View, Skip> {
+fn view(facts: &ClusterFacts) -> Result<&View, Skip> {
     facts.require_status()?;
     facts.site_view().ok_or(Skip::Inapplicable)
 }
 
 /// The role of the other site's server, if this site accepts that as its counterpart.
-fn other_role(facts: &Facts) -> Result<Role, Skip> {
+fn other_role(facts: &ClusterFacts) -> Result<Role, Skip> {
     match &view(facts)?.other {
         Ok((_, Err(refusal))) if is_decisive(facts, refusal) => Err(Skip::Inapplicable),
         Ok((other, _)) => Ok(other.server.role),
@@ -38,48 +38,48 @@ fn other_role(facts: &Facts) -> Result<Role, Skip> {
 }
 
 /// The active site does not follow the other, so there only another database matters.
-fn is_decisive(facts: &Facts, refusal: &Refusal) -> bool {
+fn is_decisive(facts: &ClusterFacts, refusal: &Refusal) -> bool {
     facts.standby_site().is_some() || matches!(refusal, Refusal::Foreign(..))
 }
 
-pub(super) fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn ticket(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let site = &view(facts)?.site;
     if site.ticket.is_none() {
-        sheet.error(format!("{UNBOUND}; every promotion is refused")).about_all_nodes().see(facts.own("doctor"));
+        findings.error(format!("{UNBOUND}; every promotion is refused")).about_all_nodes().see(facts.own("doctor"));
     } else if site.lacks_ticket() && !facts.overview.primaries().is_empty() {
-        sheet.error("this site has no ticket, and its primary is not demoted yet").see("crm_mon -1 --tickets");
+        findings.error("this site has no ticket, and its primary is not demoted yet").see("crm_mon -1 --tickets");
     }
     Ok(())
 }
 
-pub(super) fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn address(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (site, overview) = (&view(facts)?.site, &facts.overview);
-    if let Some(text) = complaint(&facts.parameters, &overview.durable.nodes) {
-        sheet.error(text);
+    if let Some(text) = complaint(&facts.parameters, &overview.records.nodes) {
+        findings.error(text);
         return Ok(());
     }
     let Some(id) = &site.address else {
-        sheet.error(format!("no resource has ip={}, the site_address", facts.parameters.site_address));
+        findings.error(format!("no resource has ip={}, the site_address", facts.parameters.site_address));
         return Ok(());
     };
     let Some(primary) = overview.leader().map(|primary| &primary.name) else { return Ok(()) };
     if !overview.status.others.contains(&(id.clone(), Some(primary.clone()))) {
-        sheet
+        findings
             .error(format!("{id} does not run on {primary}, so neither clients nor the other site find the primary"))
             .see(format!("crm_resource --constraints -r {}", for_shell(id)));
     }
     Ok(())
 }
 
-pub(super) fn standby_leader(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn standby_leader(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let Some(View { site, .. }) = facts.standby_site() else { return only_if(false) };
     if let (Some(id), None) = (&site.address, site.leader(&facts.overview.status)) {
-        explain_stop(facts, id, "no node holds site_address, so none streams from the other site", sheet);
+        explain_stop(facts, id, "no node holds site_address, so none streams from the other site", findings);
     }
     Ok(())
 }
 
-pub(super) fn silence(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn silence(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (view, overview) = (view(facts)?, &facts.overview);
     let is_standby = facts.standby_site().is_some();
     let is_recent = last_heard(&view.heard).is_some_and(|heard| overview.at.since(heard.at) <= RECENT);
@@ -88,63 +88,63 @@ pub(super) fn silence(facts: &Facts, sheet: &mut Sheet) -> Checked {
         Err(Silence::NotAsked(_)) if !is_standby || is_recent || overview.source == Source::File => {}
         Err(_) if is_standby => {
             let condition = "you have made sure that the other site is down, and stays down";
-            let finding = sheet.error(other_in_words(view, overview));
+            let finding = findings.error(other_in_words(view, overview));
             finding.last_resort(condition, facts.own("site activate --other-site-is-lost"));
         }
-        Err(_) => _ = sheet.warn(other_in_words(view, overview)),
+        Err(_) => _ = findings.warn(other_in_words(view, overview)),
     }
     Ok(())
 }
 
-pub(super) fn refusal(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    if let Ok((_, Err(refusal))) = &view(facts)?.other {
-        if is_decisive(facts, refusal) {
-            sheet.error(refusal.to_string()).see(READ);
-        }
+pub(super) fn refusal(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    if let Ok((_, Err(refusal))) = &view(facts)?.other
+        && is_decisive(facts, refusal)
+    {
+        findings.error(refusal.to_string()).see(READ);
     }
     Ok(())
 }
 
-pub(super) fn two_writers(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn two_writers(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     if other_role(facts)? == Role::Primary && facts.standby_site().is_none() {
-        sheet.error("the other site takes writes, and this is no standby site; release one of them").see(READ);
+        findings.error("the other site takes writes, and this is no standby site; release one of them").see(READ);
     }
     Ok(())
 }
 
 /// The agents then refuse every promotion.
-pub(super) fn two_writers_seen_by_agent(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn two_writers_seen_by_agent(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     if facts.overview.leader().is_some_and(|primary| primary.shows(&Activity::BothSitesWrite)) {
         let cause = "both sites take writes, so nobody would be promoted here; release one of them first";
-        sheet.normal(cause).about_all_nodes();
+        findings.normal(cause).about_all_nodes();
     }
     Ok(())
 }
 
 /// The site that had the last primary resumes without a token, and loses nothing by that.
-pub(super) fn no_writer(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn no_writer(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     if other_role(facts)? == Role::Primary || facts.standby_site().is_none() {
         return Ok(());
     }
-    let finding = if Known::of(&facts.overview.durable).own().is_some() {
-        sheet.error("neither site takes writes; the last primary was here")
+    let finding = if Known::of(&facts.overview.records).own().is_some() {
+        findings.error("neither site takes writes; the last primary was here")
     } else {
-        sheet.error("neither site takes writes; the last primary was at the other site").on(&NodeName::other_site())
+        findings.error("neither site takes writes; the last primary was at the other site").on(&NodeName::other_site())
     };
     finding.in_doctor(Grade::Warning).cure(facts.own("site activate"));
     Ok(())
 }
 
-pub(super) fn behind(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn behind(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     only_if(other_role(facts)? == Role::Primary && facts.standby_site().is_some())?;
     if let Some(bytes) = view(facts)?.behind(&facts.overview).filter(|bytes| *bytes > REPLAY_TOLERANCE) {
-        sheet.warn(format!("this site has yet to receive {}", size(bytes))).see(READ);
+        findings.warn(format!("this site has yet to receive {}", size(bytes))).see(READ);
     }
     Ok(())
 }
 
 /// Only the other site knows why it does not stream, unless its WAL is gone from here.
-pub(super) fn other_behind(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn other_behind(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     only_if(other_role(facts)? == Role::Standby && facts.standby_site().is_none())?;
     let (overview, there) = (&facts.overview, NodeName::other_site());
     let Some(is_fed) = feeds_other_site(overview) else { return Ok(()) };
@@ -159,13 +159,13 @@ pub(super) fn other_behind(facts: &Facts, sheet: &mut Sheet) -> Checked {
         Some(_) => "the other site does not stream from this one: it is not connected".to_owned(),
         None => "the other site does not stream from this one: it is on another timeline".to_owned(),
     };
-    sheet.warn(cause).on(&there).see(facts.own("status"));
+    findings.warn(cause).on(&there).see(facts.own("status"));
     Ok(())
 }
 
-pub(super) fn standby_site(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn standby_site(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     if follows_other_site(&facts.overview) {
-        sheet
+        findings
             .normal(format!(
                 "this is a standby site; to take writes here, use {}; to change the standby leader, move the site's \
                  address with crm_resource --move, and clear the move",

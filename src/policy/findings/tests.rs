@@ -1,8 +1,8 @@
 //! A healthy cluster is broken in one way, and the views are read. [`crate::policy::doctor::tests`] has the texts.
 
-use super::facts::Facts;
+use super::facts::ClusterFacts;
+use super::finding::Grade;
 use super::gate::{Operation, cautions, permit};
-use super::sheet::Grade;
 use super::table::TABLE;
 use super::views::{Findings, Found};
 use crate::cluster::{Cluster, reason_kinds};
@@ -19,25 +19,25 @@ use crate::policy::site::facts::{Other, Site, Ticket, View};
 use crate::types::ReasonKind;
 use crate::types::{History, Lsn, Moment, NodeName, Promotion, Record, Role, Score, Succession, SystemId, Timeline};
 
-fn facts(changes: &[Change]) -> Facts {
+fn facts(changes: &[Change]) -> ClusterFacts {
     let overview = changed(changes);
     let reason_kinds = reason_kinds::of_failures(&Cluster::new("pgsql"), None, &overview.status.failures);
-    Facts { reason_kinds, ..Facts::of(overview, "pgbaton".to_owned()) }
+    ClusterFacts { reason_kinds, ..ClusterFacts::of(overview, "pgbaton".to_owned()) }
 }
 
-fn issues(facts: &Facts) -> Vec<Found> {
+fn issues(facts: &ClusterFacts) -> Vec<Found> {
     Findings::of(facts).issues(facts)
 }
 
 /// The first issue as `id on node: command`.
-fn advice(facts: &Facts) -> String {
+fn advice(facts: &ClusterFacts) -> String {
     let Found { row, finding, .. } = issues(facts).remove(0);
     let place = finding.on.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     format!("{}{place}: {}", row.id, finding.command().unwrap())
 }
 
 /// The ID of the finding that forbids the operation, or nothing.
-fn refusal(facts: &Facts, operation: Operation<'_>) -> &'static str {
+fn refusal(facts: &ClusterFacts, operation: Operation<'_>) -> &'static str {
     permit(&Findings::of(facts), &facts.overview, operation).map_or_else(|forbidden| forbidden.0.row.id, |()| "")
 }
 
@@ -177,7 +177,7 @@ fn a_reason_is_shown_only_with_the_state_that_it_was_given_for() {
         let mut overview = changed(&[|it| it.servers[1].1 = Err(Silence::NoAnswer("".into()))]);
         overview.status.members[1].state = Some(state.to_owned());
         let reasons = [(node("srv2"), (given_for.to_owned(), "Permission denied".to_owned()))].into();
-        let found = issues(&Facts { reasons, ..Facts::of(overview, "pgbaton".to_owned()) });
+        let found = issues(&ClusterFacts { reasons, ..ClusterFacts::of(overview, "pgbaton".to_owned()) });
         assert_eq!(found[0].finding.cause.ends_with("Permission denied"), is_shown, "{found:?}");
     }
 }
@@ -202,8 +202,10 @@ fn a_promotion_gives_the_former_primary_some_seconds_to_start_and_all_standbys_t
             why: None,
         };
         let published = Published { promotion: Some(promotion), ..Published::default() };
-        let with =
-            |overview: &Overview| Facts { published: published.clone(), ..Facts::of(overview.clone(), String::new()) };
+        let with = |overview: &Overview| ClusterFacts {
+            published: published.clone(),
+            ..ClusterFacts::of(overview.clone(), String::new())
+        };
         let found = [&starting, &unranked].map(|overview| issues(&with(overview)).len());
         assert_eq!(found, counts, "{ago} {previous}");
     }
@@ -212,7 +214,7 @@ fn a_promotion_gives_the_former_primary_some_seconds_to_start_and_all_standbys_t
 /// srv1 is the primary on record.
 fn record(overview: &mut Overview) {
     let history = History::of_first(server(overview, 0).position.timeline);
-    overview.durable.record = Some(Record { system: SystemId(7), primary: node("srv1"), history });
+    overview.records.record = Some(Record { system: SystemId(7), primary: node("srv1"), history });
 }
 
 #[test]
@@ -412,7 +414,7 @@ fn what_a_command_has_left_is_finished_by_that_command() {
 }
 
 /// All nodes are standbys, srv1 has the address, and the other site's server has this role.
-fn standby_site(changes: &[Change], role: Role) -> Facts {
+fn standby_site(changes: &[Change], role: Role) -> ClusterFacts {
     let demoted: Change = |it| {
         (it.status.members[0].role, it.status.members[0].state) = (Some(Role::Standby), Some("streaming".into()));
         it.servers[0].1 = it.servers[1].1.clone();
@@ -453,7 +455,7 @@ fn a_standby_site_has_the_same_rules_for_its_nodes() {
 
 #[test]
 fn without_a_writer_the_site_of_the_last_primary_resumes() {
-    let adopted: Change = |it| it.durable.record.iter_mut().for_each(|it| it.primary = NodeName::other_site());
+    let adopted: Change = |it| it.records.record.iter_mut().for_each(|it| it.primary = NodeName::other_site());
     assert_eq!(advice(&standby_site(&[record], Role::Standby)), "no-writer: pgbaton site activate");
     assert_eq!(
         advice(&standby_site(&[record, adopted], Role::Standby)),
@@ -521,7 +523,7 @@ fn the_manual_lists_every_issue() {
 }
 
 /// srv2 is stopped, and has published that kind for its exit reason.
-fn failed_start(kind: ReasonKind, reason: &str) -> Facts {
+fn failed_start(kind: ReasonKind, reason: &str) -> ClusterFacts {
     let mut facts = facts(&[|it| _ = stop(it, 1)]);
     fail(&mut facts.overview, reason);
     facts.reason_kinds = facts.overview.status.failures.iter().map(|failure| (failure.clone(), kind)).collect();
@@ -558,7 +560,7 @@ fn a_small_backlog_counts_by_its_time() {
     let seconds = std::time::Duration::from_secs;
     let mut facts = facts(&[|it| (0..2).for_each(|index| server(it, index).position.end.0 += 50 << 20)]);
     let standby = facts.overview.status.members[1].name.clone();
-    let refused = |facts: &Facts| refusal(facts, Operation::TakeOver(&standby));
+    let refused = |facts: &ClusterFacts| refusal(facts, Operation::TakeOver(&standby));
     facts.replay_lags.0.insert(standby.to_string(), seconds(30));
     facts.replay_times.insert(standby.clone(), seconds(10));
     assert_eq!((issues(&facts).len(), refused(&facts)), (0, ""));

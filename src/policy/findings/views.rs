@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::facts::Facts;
+use super::facts::ClusterFacts;
+use super::finding::{Finding, FindingList, Grade, Skip};
 use super::row::{Applies, Check, Precedence, Row};
-use super::sheet::{Finding, Grade, Sheet, Skip};
 use super::table::TABLE;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
@@ -50,17 +50,17 @@ impl Found {
 
 impl Findings {
     /// Applies every rule. One whose facts were not gathered finds nothing, and says so.
-    pub fn of(facts: &Facts) -> Self {
+    pub fn of(facts: &ClusterFacts) -> Self {
         let mut findings = Findings { all: Vec::new(), rows: Vec::new() };
         let mut explained = BTreeSet::new();
         for row in TABLE.iter().filter(|row| applies(row, facts)) {
-            let mut sheet = Sheet::default();
-            let end = (row.rule)(facts, &mut sheet);
+            let mut found = FindingList::default();
+            let end = (row.rule)(facts, &mut found);
             if let Err(Skip::Unknown(why)) = &end {
-                sheet.unchecked(why);
+                found.unchecked(why);
             }
             findings.rows.push((row, !matches!(end, Err(Skip::Inapplicable))));
-            for finding in sheet.0 {
+            for finding in found.0 {
                 let mut is_effect = false;
                 if let (Precedence::FirstOfNode, [node]) = (row.precedence, finding.nodes()) {
                     is_effect = !explained.insert(node.clone());
@@ -89,7 +89,7 @@ impl Findings {
     }
 
     /// What needs an administrator's attention now. Each has a command.
-    pub fn issues(&self, facts: &Facts) -> Vec<Found> {
+    pub fn issues(&self, facts: &ClusterFacts) -> Vec<Found> {
         let mut issues = Vec::new();
         let mut only_urgent = false;
         for found in self.shown().filter(|it| it.row.is_issue && it.finding.grade >= Grade::Warning) {
@@ -185,7 +185,7 @@ pub fn rows_named(id: &str) -> impl Iterator<Item = &'static Row> {
     TABLE.iter().filter(move |row| row.id == id)
 }
 
-fn applies(row: &Row, facts: &Facts) -> bool {
+fn applies(row: &Row, facts: &ClusterFacts) -> bool {
     match row.applies {
         Applies::Always => true,
         Applies::WithTwoSites => facts.sites.is_some(),

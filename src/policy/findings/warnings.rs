@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::cures::{about_archiver, identifier, psql};
-use super::facts::Facts;
+use super::facts::ClusterFacts;
+use super::finding::{Checked, Finding, FindingList, Grade};
 use super::planned_move::READ_PATCHING;
-use super::sheet::{Checked, Finding, Grade, Sheet};
 use crate::policy::overview::moves::joining_ban_id;
 use crate::policy::setup::configuration::joining_slot;
 use crate::policy::warnings::{
@@ -15,67 +15,70 @@ use crate::policy::warnings::{
 use crate::types::{Moment, NodeName, SlotName, for_shell, listed, quoted, size, span};
 
 /// The reports of the running instances. That of a stopped one stays until its node leaves the cluster.
-fn reports(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Report)> {
+fn reports(facts: &ClusterFacts) -> impl Iterator<Item = (&NodeName, &Report)> {
     let runs = |node: &NodeName| facts.overview.status.member(node.as_str()).is_some_and(|it| it.role.is_some());
-    facts.forewarnings.reports.iter().filter(move |(node, _)| runs(node))
+    facts.node_warnings.reports.iter().filter(move |(node, _)| runs(node))
 }
 
-pub(super) fn warnings(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Warning)> {
+pub(super) fn warnings(facts: &ClusterFacts) -> impl Iterator<Item = (&NodeName, &Warning)> {
     reports(facts).flat_map(|(node, report)| report.current(facts.overview.at).iter().map(move |it| (node, it)))
 }
 
 /// Ends a rule that lacks the reports.
-pub(super) fn require_reports(facts: &Facts) -> Checked {
+pub(super) fn require_reports(facts: &ClusterFacts) -> Checked {
     facts.require_reports()?;
-    facts.forewarnings.unread.as_ref().map_or(Ok(()), |why| Err(why.into()))
+    facts.node_warnings.unread.as_ref().map_or(Ok(()), |why| Err(why.into()))
 }
 
 /// The primary has just been asked, so its answer replaces what its monitor has seen up to a minute ago.
-pub(super) fn slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let asked = facts.forewarnings.slots_of_primary.as_ref();
+pub(super) fn slots(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    let asked = facts.node_warnings.slots_of_primary.as_ref();
     if let Some((primary, slots)) = asked {
         for slot in slots.iter().filter(|slot| slot.is_forgotten()) {
-            forgotten_slot(facts, primary, slot, sheet);
+            forgotten_slot(facts, primary, slot, findings);
         }
     }
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::SlotRetains(slot) = warning else { continue };
         if asked.is_none_or(|(primary, _)| primary != node) {
-            forgotten_slot(facts, node, slot, sheet);
+            forgotten_slot(facts, node, slot, findings);
         }
     }
     Ok(())
 }
 
 /// The primary's answer counts here too.
-pub(super) fn old_xmins(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let asked = facts.forewarnings.slots_of_primary.as_ref();
+pub(super) fn old_xmins(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    let asked = facts.node_warnings.slots_of_primary.as_ref();
     if let Some((primary, slots)) = asked {
-        slots.iter().filter_map(SlotUse::old_xmin).for_each(|old| old_xmin(facts, primary, &old, sheet));
+        slots.iter().filter_map(SlotUse::old_xmin).for_each(|old| old_xmin(facts, primary, &old, findings));
     }
     require_reports(facts)?;
     for (node, warning) in warnings(facts).filter(|(node, _)| asked.is_none_or(|(primary, _)| primary != *node)) {
         if let Warning::SlotStopsVacuum(old) = warning {
-            old_xmin(facts, node, old, sheet);
+            old_xmin(facts, node, old, findings);
         }
     }
     Ok(())
 }
 
-fn old_xmin(facts: &Facts, node: &NodeName, OldXmin { slot, age }: &OldXmin, sheet: &mut Sheet) {
+fn old_xmin(facts: &ClusterFacts, node: &NodeName, OldXmin { slot, age }: &OldXmin, findings: &mut FindingList) {
     let cause = format!("the unused slot {slot} on {node} keeps VACUUM from the rows of the last {age} transactions");
     let from = format!("FROM pg_replication_slots WHERE slot_name = {} AND NOT active", quoted(slot));
     if SlotName::recognized(slot).is_some() {
         let cause = format!("{cause}; bring its node back, or drop the slot, after which that node may need a clone");
-        sheet.warn(cause).on(node).cure(psql(facts, &[format!("SELECT pg_drop_replication_slot(slot_name) {from}")]));
+        findings
+            .warn(cause)
+            .on(node)
+            .cure(psql(facts, &[format!("SELECT pg_drop_replication_slot(slot_name) {from}")]));
     } else {
         let cause = format!("{cause}; start its consumer, or drop the slot");
-        sheet.warn(cause).on(node).see(psql(facts, &[format!("SELECT slot_name, xmin, catalog_xmin {from}")]));
+        findings.warn(cause).on(node).see(psql(facts, &[format!("SELECT slot_name, xmin, catalog_xmin {from}")]));
     }
 }
 
-fn forgotten_slot(facts: &Facts, node: &NodeName, slot: &SlotUse, sheet: &mut Sheet) {
+fn forgotten_slot(facts: &ClusterFacts, node: &NodeName, slot: &SlotUse, findings: &mut FindingList) {
     if is_for_joining_node(facts, slot) {
         return;
     }
@@ -86,18 +89,18 @@ fn forgotten_slot(facts: &Facts, node: &NodeName, slot: &SlotUse, sheet: &mut Sh
         "start its consumer, or drop the slot if that will never need the WAL".to_owned()
     };
     let cause = format!("the slot {name} on {node} is not in use, and retains {retained} of WAL; {advice}");
-    advise_on_slot(facts, slot, sheet.warn(cause).on(node));
+    advise_on_slot(facts, slot, findings.warn(cause).on(node));
 }
 
 /// That node still needs the slot. Its ban is an issue already, and the command that lifts the ban drops the slot.
-fn is_for_joining_node(facts: &Facts, slot: &SlotUse) -> bool {
+fn is_for_joining_node(facts: &ClusterFacts, slot: &SlotUse) -> bool {
     let definition = &facts.overview.definition;
     let mut joining = definition.moves.iter().filter(|it| it.id == joining_ban_id(&definition.clone, &it.node));
     joining.any(|ban| joining_slot(&ban.node) == slot.name)
 }
 
 /// A copy can be made again. The consumer of any other slot would miss changes, so that slot is only shown.
-fn advise_on_slot(facts: &Facts, slot: &SlotUse, finding: &mut Finding) {
+fn advise_on_slot(facts: &ClusterFacts, slot: &SlotUse, finding: &mut Finding) {
     let from = format!("FROM pg_replication_slots WHERE slot_name = {}", quoted(&slot.name));
     if slot.is_of_a_copy() && !slot.is_active && !is_for_joining_node(facts, slot) {
         finding.cure(psql(facts, &[format!("SELECT pg_drop_replication_slot(slot_name) {from}")]));
@@ -106,50 +109,50 @@ fn advise_on_slot(facts: &Facts, slot: &SlotUse, finding: &mut Finding) {
     }
 }
 
-pub(super) fn space(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn space(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::LowSpace(shortage) = warning else { continue };
         match shortage.lack {
-            Lack::Bytes => lack_of_bytes(facts, node, shortage, sheet),
+            Lack::Bytes => lack_of_bytes(facts, node, shortage, findings),
             Lack::Inodes => {
                 let (path, inodes) = (&shortage.volume.path, shortage.volume.inodes);
                 let cause = format!(
                     "{node} has {} of {} inodes free on the volume of {path}; remove small files, but never WAL",
                     inodes.free, inodes.total
                 );
-                sheet.warn(cause).on(node).see(largest("--inodes -x", path));
+                findings.warn(cause).on(node).see(largest("--inodes -x", path));
             }
         }
     }
     Ok(())
 }
 
-fn lack_of_bytes(facts: &Facts, node: &NodeName, shortage: &Shortage, sheet: &mut Sheet) {
+fn lack_of_bytes(facts: &ClusterFacts, node: &NodeName, shortage: &Shortage, findings: &mut FindingList) {
     let Shortage { volume, threshold, holder, .. } = shortage;
     let (free, total) = (size(volume.bytes.free), size(volume.bytes.total));
     let lack = format!("{node} has {free} of {total} free on the volume of {}", volume.path);
-    let kept = if volume.has_kept { facts.forewarnings.kept.get(node).copied().unwrap_or(0) } else { 0 };
+    let kept = if volume.has_kept { facts.node_warnings.kept.get(node).copied().unwrap_or(0) } else { 0 };
     match holder {
         Holder::Unarchived(backlog) if backlog.bytes >= kept => {
             let cause = format!("{lack}; unarchived WAL takes {}; mend the archiving", size(backlog.bytes));
-            sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
+            findings.warn(cause).on(node).see(about_archiver(facts, backlog));
         }
         Holder::Slot(slot) if slot.retained >= kept => {
             let cause = format!("{lack}; the slot {} retains {} of WAL", slot.name, size(slot.retained));
-            advise_on_slot(facts, slot, sheet.warn(cause).on(node));
+            advise_on_slot(facts, slot, findings.warn(cause).on(node));
         }
         _ if volume.is_of_system => {
             let cause = format!("{lack}, which PostgreSQL or Pacemaker needs; remove files, or enlarge it");
-            sheet.warn(cause).on(node).see(largest("-ahx", &volume.path));
+            findings.warn(cause).on(node).see(largest("-ahx", &volume.path));
         }
         _ if is_much(kept, *threshold) => {
             let cause = format!("{lack}; directories that were kept aside take {}", size(kept));
-            sheet.warn(cause).on(node).see(facts.own("kept list"));
+            findings.warn(cause).on(node).see(facts.own("kept list"));
         }
         _ => {
             let cause = format!("{lack}; tables or other files take the space; enlarge it, and never remove WAL");
-            sheet.warn(cause).on(node).see(largest("-ahx", &volume.path));
+            findings.warn(cause).on(node).see(largest("-ahx", &volume.path));
         }
     }
 }
@@ -160,7 +163,7 @@ fn largest(options: &str, path: &str) -> String {
 }
 
 /// The grade of something that ends at this time, and the words for when.
-fn end(facts: &Facts, seconds: u64) -> (Grade, String) {
+fn end(facts: &ClusterFacts, seconds: u64) -> (Grade, String) {
     let (ends, now) = (Moment(seconds), facts.overview.at);
     if ends <= now {
         (Grade::Error, format!("expired at {} UTC", ends.plain()))
@@ -169,7 +172,7 @@ fn end(facts: &Facts, seconds: u64) -> (Grade, String) {
     }
 }
 
-pub(super) fn expiring_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn expiring_certificates(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::CertificateExpires(certificate) = warning else { continue };
@@ -177,19 +180,19 @@ pub(super) fn expiring_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked
         match certificate.purpose {
             Purpose::Server => {
                 let cause = format!("the server's certificate on {node} {when}; renew {path}, and then reload");
-                sheet.add(grade, cause).see(facts.own("reload"));
+                findings.add(grade, cause).see(facts.own("reload"));
             }
             Purpose::Replication => {
                 let cause = format!("the certificate for replication on {node} {when}; renew {path}");
                 let show = format!("openssl x509 -noout -subject -issuer -dates -in {}", for_shell(path));
-                sheet.add(grade, cause).on(node).see(show);
+                findings.add(grade, cause).on(node).see(show);
             }
         }
     }
     Ok(())
 }
 
-pub(super) fn unloaded_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn unloaded_certificates(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::CertificateNotLoaded(not_loaded) = warning else { continue };
@@ -202,21 +205,21 @@ pub(super) fn unloaded_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked
         let reload = facts.own("reload");
         match not_loaded.cause {
             NotLoadedCause::NoReload => {
-                sheet.add(grade, format!("the server on {node} has not loaded the new {path}{old}")).cure(reload);
+                findings.add(grade, format!("the server on {node} has not loaded the new {path}{old}")).cure(reload);
             }
             NotLoadedCause::NoCertificate => {
-                sheet.add(grade, unusable(format!("it can read no certificate in {path}"))).about(node).see(reload);
+                findings.add(grade, unusable(format!("it can read no certificate in {path}"))).about(node).see(reload);
             }
             NotLoadedCause::BadKey => {
                 let why = format!("{key} is not the key of {path}, or has a wrong owner or mode");
-                sheet.add(grade, unusable(why)).about(node).see(reload);
+                findings.add(grade, unusable(why)).about(node).see(reload);
             }
         }
     }
     Ok(())
 }
 
-pub(super) fn unnamed_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn unnamed_certificates(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::CertificateLacksName(Unnamed { path, name }) = warning else { continue };
@@ -225,13 +228,13 @@ pub(super) fn unnamed_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked 
              issued with that name, and then reload"
         );
         let show = format!("openssl x509 -noout -subject -ext subjectAltName -in {}", for_shell(path));
-        sheet.error(cause).about(node).on(node).see(show);
+        findings.error(cause).about(node).on(node).see(show);
     }
     Ok(())
 }
 
 /// All nodes have the same roles, so a role gives one finding.
-pub(super) fn passwords(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn passwords(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     const YEAR: u64 = 365 * 86_400;
     require_reports(facts)?;
     for (_, warning) in warnings(facts) {
@@ -241,7 +244,7 @@ pub(super) fn passwords(facts: &Facts, sheet: &mut Sheet) -> Checked {
             "the password of the role {} {when}, after which no standby can connect with it; extend it on the primary",
             password.role
         );
-        let finding = sheet.add(grade, cause);
+        let finding = findings.add(grade, cause);
         if grade == Grade::Error {
             // The streams last only until they are interrupted.
             finding.about_all_nodes();
@@ -255,7 +258,7 @@ pub(super) fn passwords(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn collations(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     let mut locales: BTreeMap<&str, BTreeMap<&str, Vec<&NodeName>>> = BTreeMap::new();
     for (node, report) in reports(facts) {
@@ -270,13 +273,13 @@ pub(super) fn collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
              sorts differently; install the same C library and ICU on all nodes",
             each.join(" and ")
         );
-        sheet.warn(cause).see(READ_PATCHING);
+        findings.warn(cause).see(READ_PATCHING);
     }
     Ok(())
 }
 
 /// This outlasts a round of OS upgrades, after which the nodes agree again.
-pub(super) fn changed_collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(super) fn changed_collations(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;
     for (node, warning) in warnings(facts) {
         let Warning::CollationChanged(database) = warning else { continue };
@@ -286,7 +289,7 @@ pub(super) fn changed_collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
              VERSION",
             name = identifier(database)
         );
-        sheet.warn(cause).see(READ_PATCHING);
+        findings.warn(cause).see(READ_PATCHING);
     }
     Ok(())
 }

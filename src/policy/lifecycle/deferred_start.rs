@@ -91,8 +91,8 @@ pub fn need(own: &NodeName, candidate: &NodeName, has_all_wal: &[String], is_rep
     if lacks_nothing && !is_repeated { Need::Nothing } else { Need::StartAfterDeparture }
 }
 
-/// The same for a last primary that stays down for its unlogged tables. A candidate that lacks its WAL yields to it at
-/// first, and has to fetch that WAL only if it is `picked` again.
+/// Like `need`, for a last primary that stays down for its unlogged tables. A candidate that lacks its WAL yields to it
+/// at first, and has to fetch that WAL only if it is `picked` again.
 pub fn need_while_waiting(own: &NodeName, candidate: &NodeName, picked: Option<&NodeName>) -> Need {
     if candidate != own && picked == Some(candidate) { Need::StartAtOnce } else { Need::Nothing }
 }

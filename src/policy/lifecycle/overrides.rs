@@ -177,7 +177,7 @@ pub fn second_try(
 pub const SLOW: Duration = Duration::from_secs(30);
 
 /// How long a server that needs its archive runs without it. The archive may hang again, but is retried before it is
-/// judged unable to help (see [`crate::policy::rejoin::archive::PATIENCE`]).
+/// judged unable to help (see [`crate::policy::rejoin::archive::TIME_LIMIT`]).
 const ARCHIVE_AGAIN: Duration = Duration::from_secs(240);
 
 /// What `restore_command` does.

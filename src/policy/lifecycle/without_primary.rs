@@ -18,7 +18,7 @@ use crate::types::Timeline;
 
 /// What is known of the instance.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts {
+pub struct StandbyFacts {
     /// It is about to be promoted.
     pub is_elected: bool,
     /// It is on a timeline that no promotion by Pacemaker made.
@@ -28,12 +28,12 @@ pub struct Facts {
     pub is_backup: bool,
     /// Its newest timeline.
     pub own: Timeline,
-    pub course: Course,
+    pub relation: WalRelation,
 }
 
 /// How the instance's WAL relates to the last primary's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Course {
+pub enum WalRelation {
     /// No newer timeline than its own is recorded.
     Current,
     /// A newer one is, and its WAL leads there.
@@ -57,7 +57,7 @@ pub enum ArchiveUse {
     None,
     /// It restores up to the latest timeline.
     Restores,
-    /// The same, with `archive_mode=always`.
+    /// Like `Restores`, with `archive_mode=always`.
     RestoresWhatStandbysArchive,
 }
 
@@ -78,8 +78,8 @@ impl ArchiveUse {
 }
 
 /// Whether an absence has to be recorded before the start.
-pub fn may_hide_absence(facts: &Facts) -> bool {
-    !facts.is_elected && facts.course == Course::LeadsOn
+pub fn may_hide_absence(facts: &StandbyFacts) -> bool {
+    !facts.is_elected && facts.relation == WalRelation::LeadsOn
 }
 
 /// The cause to record for an instance with this objection. `archive` is called only if needed.
@@ -91,15 +91,15 @@ pub fn absence_to_record(objection: Option<Objection>, archive: impl FnOnce() ->
 /// The overrides for the start. `is_overtaken` tells whether any node has recorded or reserved a newer timeline. It and
 /// `archive` cost time, and are called only if needed.
 pub fn overrides(
-    facts: &Facts,
+    facts: &StandbyFacts,
     absence: Absence,
     is_overtaken: impl FnOnce() -> bool,
     archive: impl Fn() -> ArchiveUse,
 ) -> Option<Override> {
-    let leads_on = match facts.course {
-        Course::Current => None,
-        Course::LeadsOn => Some(absence == Absence::Known),
-        Course::Diverged => Some(false),
+    let leads_on = match facts.relation {
+        WalRelation::Current => None,
+        WalRelation::LeadsOn => Some(absence == Absence::Known),
+        WalRelation::Diverged => Some(false),
     };
     let stopped = Stopped { is_fork: facts.is_fork, clean: facts.was_stopped_cleanly, leads_on, own: facts.own };
     let usual = without_primary(stopped, || archive() != ArchiveUse::None);
@@ -121,15 +121,24 @@ mod tests {
     const CONFINED: Option<Override> = Some(Override::OnTimeline(OWN));
     const CUT_OFF: Option<Override> = Some(Override::WithoutArchive(Some(OWN)));
 
-    fn stopped(course: Course) -> Facts {
-        Facts { is_elected: false, is_fork: false, was_stopped_cleanly: true, is_backup: false, own: OWN, course }
+    fn stopped(relation: WalRelation) -> StandbyFacts {
+        StandbyFacts {
+            is_elected: false,
+            is_fork: false,
+            was_stopped_cleanly: true,
+            is_backup: false,
+            own: OWN,
+            relation,
+        }
     }
 
     #[test]
     fn only_a_standby_that_the_archive_may_lead_on_records_its_absence() {
-        assert!(may_hide_absence(&stopped(Course::LeadsOn)));
-        assert!(!may_hide_absence(&Facts { is_elected: true, ..stopped(Course::LeadsOn) }));
-        assert!(!may_hide_absence(&stopped(Course::Current)) && !may_hide_absence(&stopped(Course::Diverged)));
+        assert!(may_hide_absence(&stopped(WalRelation::LeadsOn)));
+        assert!(!may_hide_absence(&StandbyFacts { is_elected: true, ..stopped(WalRelation::LeadsOn) }));
+        assert!(
+            !may_hide_absence(&stopped(WalRelation::Current)) && !may_hide_absence(&stopped(WalRelation::Diverged))
+        );
 
         let lacks = || Some(Objection::LacksTimeline { ours: OWN, theirs: Timeline(4), primary: node("srv1") });
         let missed = Cause::MissedTimeline { primary: node("srv1"), timeline: Timeline(4) };
@@ -140,27 +149,31 @@ mod tests {
 
     #[test]
     fn the_archive_leads_on_only_an_instance_whose_absence_is_known() {
-        for (course, absence, archive, expected) in [
-            (Course::LeadsOn, Absence::Known, Always, None),
-            (Course::LeadsOn, Absence::Unrecorded, Restores, CONFINED),
-            (Course::LeadsOn, Absence::Unrecorded, Always, CUT_OFF),
-            (Course::LeadsOn, Absence::Unrecorded, ArchiveUse::None, None),
-            (Course::Diverged, Absence::Known, Restores, CONFINED),
+        for (relation, absence, archive, expected) in [
+            (WalRelation::LeadsOn, Absence::Known, Always, None),
+            (WalRelation::LeadsOn, Absence::Unrecorded, Restores, CONFINED),
+            (WalRelation::LeadsOn, Absence::Unrecorded, Always, CUT_OFF),
+            (WalRelation::LeadsOn, Absence::Unrecorded, ArchiveUse::None, None),
+            (WalRelation::Diverged, Absence::Known, Restores, CONFINED),
         ] {
-            assert_eq!(overrides(&stopped(course), absence, || true, || archive), expected, "{course:?} {archive:?}");
+            assert_eq!(
+                overrides(&stopped(relation), absence, || true, || archive),
+                expected,
+                "{relation:?} {archive:?}"
+            );
         }
     }
 
     #[test]
     fn a_standbys_shorter_segment_does_not_replace_own_wal() {
-        let current = stopped(Course::Current);
+        let current = stopped(WalRelation::Current);
         for (facts, is_overtaken, expected) in [
             (current, true, CUT_OFF),
             (current, false, None),
-            (stopped(Course::Diverged), true, CUT_OFF),
-            (Facts { is_elected: true, ..current }, true, None),
-            (Facts { is_backup: true, ..current }, true, None),
-            (Facts { is_fork: true, ..current }, true, Some(Override::Alone)),
+            (stopped(WalRelation::Diverged), true, CUT_OFF),
+            (StandbyFacts { is_elected: true, ..current }, true, None),
+            (StandbyFacts { is_backup: true, ..current }, true, None),
+            (StandbyFacts { is_fork: true, ..current }, true, Some(Override::Alone)),
         ] {
             assert_eq!(overrides(&facts, Absence::Known, || is_overtaken, || Always), expected, "{facts:?}");
         }

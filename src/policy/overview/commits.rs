@@ -51,7 +51,7 @@ pub enum Wait {
 
 /// The mode of synchronous commits. Where the parameter is not set, the record shows what the primary has decided.
 pub fn mode(overview: &Overview) -> Result<SyncMode, Failure> {
-    let by_record = if overview.durable.claim == Recorded::Absent { SyncMode::Off } else { SyncMode::On };
+    let by_record = if overview.records.sync_record == Recorded::Absent { SyncMode::Off } else { SyncMode::On };
     Ok(overview.definition.parameters().sync()?.unwrap_or(by_record))
 }
 
@@ -85,7 +85,9 @@ pub fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]) -> Co
     }
     // The record leaves out those in the present primary's zone, however well they keep up.
     let is_left_out = |node| overview.leader().is_some_and(|leader| !is_meant_to_confirm(overview, &leader.name, node));
-    let is_fit = |node| overview.durable.claim.claim().is_none() || overview.holds_commits(node) || is_left_out(node);
+    let is_fit = |node| {
+        overview.records.sync_record.sync_record().is_none() || overview.holds_commits(node) || is_left_out(node)
+    };
     let left = standbys.into_iter().filter(|node| is_meant_to_confirm(overview, primary, node) && is_fit(node)).count();
     let needed = parameters.sync_standbys().unwrap_or(1);
     if left >= needed {
@@ -104,7 +106,7 @@ pub fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node: &NodeN
     let zone = |member: &Member| Some((member.name.clone(), member.attributes.get(attribute)?.clone()));
     let zones = Zones::new(attribute, overview.status.members.iter().filter_map(zone));
     are_managed(overview)
-        && overview.durable.ranks.get(node) != Some(&Rank::Excluded)
+        && overview.records.ranks.get(node) != Some(&Rank::Excluded)
         && (attribute.is_empty() || zones.are_apart(primary, node))
 }
 
@@ -194,7 +196,7 @@ mod tests {
         let on: Change = |it| _ = it.definition.values.insert("sync".into(), "on".into());
         let strict: Change = |it| _ = it.definition.values.insert("sync".into(), "strict".into());
         let down: Change = |it| _ = stop(it, 2);
-        let excluded: Change = |it| _ = it.durable.ranks.insert(node("srv3"), Rank::Excluded);
+        let excluded: Change = |it| _ = it.records.ranks.insert(node("srv3"), Rank::Excluded);
         let any: Change = |it| server(it, 0).standby_names = Some("ANY 1 (srv2, srv3)".into());
         let all: Change = |it| server(it, 0).standby_names = Some("*".into());
         let outside: Change = |it| server(it, 0).standby_names = Some("srv2, barman".into());

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::definition::Definition;
 use super::pacemaker::{Member, Planned, Presence, Status};
 use crate::policy::election::ballots::Ballots;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::scores::Scores;
 use crate::policy::instance_state::Activity;
 use crate::policy::silence::{Silence, SilenceKind};
 use crate::policy::standby::lag::Lag;
-use crate::policy::standby::standby_health::Course;
+use crate::policy::standby::standby_health::TimelineRelation;
 use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 
 /// Where the cluster configuration was read.
@@ -38,7 +38,7 @@ pub struct Overview {
     /// What Pacemaker knows.
     pub status: Status,
     /// What is on record.
-    pub durable: Durable,
+    pub records: Records,
     /// What the servers said. Nodes that should run none are listed only if one answers.
     pub servers: Vec<(NodeName, Result<Server, Silence>)>,
     /// During a maintenance: what Pacemaker would do at its end, if that could be simulated.
@@ -116,7 +116,7 @@ impl Overview {
             && member.score >= Some(Score::ELECTED)
             && member.unpromotable_by.is_none()
             && member.instance_state().is_some_and(|state| state.is_primary())
-            && self.durable.record.as_ref().is_some_and(|record| record.primary == member.name)
+            && self.records.record.as_ref().is_some_and(|record| record.primary == member.name)
     }
 
     /// The nodes that are, or may still be, primaries.
@@ -134,9 +134,10 @@ impl Overview {
         self.primary().filter(|primary| self.status.has_quorum && self.status.promoted() == Some(primary))
     }
 
-    /// The same, or the primary that Pacemaker is about to promote once more, as it does for a second after a reload.
+    /// Like `leader`, or the primary that Pacemaker is about to promote once more, as it does for a second after a
+    /// reload.
     pub fn serving(&self) -> Option<&Member> {
-        let is_recorded = |it: &&Member| self.durable.record.as_ref().is_some_and(|record| record.primary == it.name);
+        let is_recorded = |it: &&Member| self.records.record.as_ref().is_some_and(|record| record.primary == it.name);
         let is_due = |it: &&Member| it.score >= Some(Score::ELECTED) && it.presence == Presence::Online;
         self.leader().or(self.primary().filter(is_recorded).filter(is_due).filter(|_| self.status.has_quorum))
     }
@@ -161,7 +162,7 @@ impl Overview {
 
     /// Whether the record of synchronous commits counts on this node.
     pub fn holds_commits(&self, node: &NodeName) -> bool {
-        self.durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node))
+        self.records.sync_record.sync_record().is_some_and(|sync_record| sync_record.nodes.contains(node))
     }
 
     /// Whether the CIB says anything about the present.
@@ -229,13 +230,14 @@ impl Overview {
         } else if standby.position.timeline == primary.position.timeline {
             is_shown && standby.replayed < Some(primary.position.end)
         } else {
-            is_shown || (member.shows(&Activity::Streaming) && self.course(standby) != Some(Course::BeforeFork))
+            is_shown
+                || (member.shows(&Activity::Streaming) && self.relation(standby) != Some(TimelineRelation::BeforeFork))
         }
     }
 
-    fn course(&self, standby: &Server) -> Option<Course> {
+    fn relation(&self, standby: &Server) -> Option<TimelineRelation> {
         let at = Position { end: standby.replayed.unwrap_or(standby.position.end), ..standby.position };
-        Some(Course::of(at, &self.durable.record.as_ref()?.history))
+        Some(TimelineRelation::of(at, &self.records.record.as_ref()?.history))
     }
 
     /// On another timeline than the primary's, a receiver proves nothing: that of a diverged standby stays connected,

@@ -3,8 +3,8 @@
 use super::definition::{Definition, Move, Operation};
 use super::facts::{Overview, Server, Source};
 use super::pacemaker::{FailedAction, Member, Planned, Presence, Status};
-use crate::policy::election::durable::Durable;
-use crate::types::{Claim, Lsn, Moment, NodeName, Position, Recorded, Role, Score, SystemId, Timeline};
+use crate::policy::election::records::Records;
+use crate::types::{Lsn, Moment, NodeName, Position, Recorded, Role, Score, SyncRecord, SystemId, Timeline};
 
 pub type Change = fn(&mut Overview);
 
@@ -21,7 +21,7 @@ pub fn changed(changes: &[Change]) -> Overview {
         source: Source::Live,
         here: Some(node("srv3")),
         definition: Definition { resource, clone, followers: dependents.clone(), dependents, ..Definition::default() },
-        durable: Durable { nodes: members.iter().map(|it| it.name.clone()).collect(), ..Durable::default() },
+        records: Records { nodes: members.iter().map(|it| it.name.clone()).collect(), ..Records::default() },
         servers: members.iter().map(|it| (it.name.clone(), Ok(answer(it.role.unwrap())))).collect(),
         status: Status { has_quorum: true, has_fencing: true, members, others, ..Status::default() },
         held_back: Some(Vec::new()),
@@ -47,8 +47,8 @@ pub fn server(overview: &mut Overview, index: usize) -> &mut Server {
 
 /// Each commit is on two nodes.
 pub fn two_of_three(overview: &mut Overview) {
-    let nodes = overview.durable.nodes.iter().cloned().collect();
-    overview.durable.claim = Recorded::Claim(SystemId(7), Claim { copies: 2, nodes });
+    let nodes = overview.records.nodes.iter().cloned().collect();
+    overview.records.sync_record = Recorded::Present(SystemId(7), SyncRecord { copies: 2, nodes });
 }
 
 /// Stops an instance.

@@ -8,7 +8,7 @@
 //! | is empty | | cannot catch up |
 //! | is set | is paused by an administrator, or waits for a query | is left alone: nobody knows until it resumes |
 //! | is set | made progress since the last observation, or was not observed before | catches up |
-//! | is set | made no progress for less than [`PATIENCE`] | may be fetching a segment, or the archive is unavailable: is left alone |
+//! | is set | made no progress for less than [`TIME_LIMIT`] | may be fetching a segment, or the archive is unavailable: is left alone |
 //! | is set | made no progress for longer | cannot catch up: the archive lacks what it needs |
 
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::types::Lsn;
 
 /// How long a standby may make no progress. A segment may be 1 GB and come from far away, and cloning a large standby
 /// takes it out of service for hours.
-pub const PATIENCE: Duration = Duration::from_secs(300);
+pub const TIME_LIMIT: Duration = Duration::from_secs(300);
 
 /// One observation of a standby's recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub fn from_archive(look: &Look, before: Option<Before>) -> FromArchive {
     match before {
         _ if !look.has_command => FromArchive::Cannot,
         Some(before) if before.replayed == look.replayed && look.is_paused => FromArchive::Waits,
-        Some(before) if before.replayed == look.replayed && before.since < PATIENCE => FromArchive::Waits,
+        Some(before) if before.replayed == look.replayed && before.since < TIME_LIMIT => FromArchive::Waits,
         Some(before) if before.replayed == look.replayed => FromArchive::Cannot,
         _ => FromArchive::CatchesUp,
     }

@@ -117,7 +117,7 @@ pub enum Attempt {
 
 /// What is known before an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub struct AttemptFacts {
     /// How far the directory has been changed.
     pub progress: Progress,
     /// The primary now.
@@ -128,7 +128,7 @@ pub struct Facts {
     pub hopeless: Option<String>,
 }
 
-impl Facts {
+impl AttemptFacts {
     /// What a plan means with the present primary. `system` reads the instance's system identifier.
     pub fn of(
         plan: &Plan,
@@ -136,16 +136,18 @@ impl Facts {
         primary: Option<&Record>,
         rejoin: Rejoin,
         system: impl FnOnce() -> Option<SystemId>,
-    ) -> Facts {
-        let Some(primary) = primary else { return Facts { progress, source: Source::Nobody, rejoin, hopeless: None } };
+    ) -> AttemptFacts {
+        let Some(primary) = primary else {
+            return AttemptFacts { progress, source: Source::Nobody, rejoin, hopeless: None };
+        };
         let is_same = plan.work.primary().is_some_and(|planned| planned.is(primary));
         let source = source(progress, primary, is_same, FirstRewind::of(&plan.work), system);
-        Facts { progress, source, rejoin, hopeless: plan.hopeless_with(primary).map(ToString::to_string) }
+        AttemptFacts { progress, source, rejoin, hopeless: plan.hopeless_with(primary).map(ToString::to_string) }
     }
 }
 
 /// Decides the next attempt by the table above.
-pub fn next(facts: &Facts) -> Attempt {
+pub fn next(facts: &AttemptFacts) -> Attempt {
     let incomplete = |text| Attempt::Refuse(Reason { kind: ReasonKind::Incomplete, text });
     let other = |text: String| Attempt::Refuse(text.into());
     let refuse = |why: &str| {
@@ -345,7 +347,7 @@ mod tests {
                 all.map(|wanted| (word, wanted))
             }) {
                 let hopeless = word.ends_with('?').then(|| "no way".to_owned());
-                let facts = Facts { progress, source: source(word.trim_end_matches('?')), rejoin, hopeless };
+                let facts = AttemptFacts { progress, source: source(word.trim_end_matches('?')), rejoin, hopeless };
                 let matches = match next(&facts) {
                     Attempt::Replan => expected == "anew",
                     Attempt::Resume => expected == "go on",

@@ -15,7 +15,7 @@ use crate::types::{NodeName, Record, SystemId};
 
 /// What the node knows when it is asked.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct RequestFacts<'a> {
     /// Its server may take writes, or Pacemaker counts it as promoted.
     pub is_primary: bool,
     /// Another node that is promoted, and says so itself.
@@ -37,7 +37,7 @@ pub struct Facts<'a> {
 }
 
 /// The primary that the copy is to follow.
-pub fn permit(facts: Facts<'_>) -> Result<&Record, String> {
+pub fn permit(facts: RequestFacts<'_>) -> Result<&Record, String> {
     if facts.is_primary {
         return Err("it is a primary; switch over first".to_owned());
     }
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn each_danger_is_refused_by_name() {
         let (record, other) = ("7 srv1 1@0/0".parse().unwrap(), "srv3".parse().unwrap());
-        let fit = Facts {
+        let fit = RequestFacts {
             is_primary: false,
             primary: Some(&record),
             system: Some(SystemId(7)),
@@ -87,17 +87,17 @@ mod tests {
         };
         for (facts, expected) in [
             (fit, "permitted"),
-            (Facts { system: None, ..fit }, "permitted"),
-            (Facts { standby: Some((&other, true)), is_synchronous: false, ..fit }, "permitted"),
-            (Facts { is_primary: true, ..fit }, "it is a primary"),
-            (Facts { primary: None, ..fit }, "there is no primary"),
-            (Facts { system: Some(SystemId(8)), ..fit }, "its system identifier is 8"),
-            (Facts { is_unidentified: true, ..fit }, "its directory cannot"),
-            (Facts { is_restored: true, ..fit }, "it has a recovery.signal"),
-            (Facts { waits_for: Some(&other), ..fit }, "it streams, and srv3"),
-            (Facts { is_at_work: true, ..fit }, "it is being rewound"),
-            (Facts { standby: Some((&other, false)), ..fit }, "srv3 is no other standby"),
-            (Facts { standby: Some((&other, true)), ..fit }, "commits are synchronous"),
+            (RequestFacts { system: None, ..fit }, "permitted"),
+            (RequestFacts { standby: Some((&other, true)), is_synchronous: false, ..fit }, "permitted"),
+            (RequestFacts { is_primary: true, ..fit }, "it is a primary"),
+            (RequestFacts { primary: None, ..fit }, "there is no primary"),
+            (RequestFacts { system: Some(SystemId(8)), ..fit }, "its system identifier is 8"),
+            (RequestFacts { is_unidentified: true, ..fit }, "its directory cannot"),
+            (RequestFacts { is_restored: true, ..fit }, "it has a recovery.signal"),
+            (RequestFacts { waits_for: Some(&other), ..fit }, "it streams, and srv3"),
+            (RequestFacts { is_at_work: true, ..fit }, "it is being rewound"),
+            (RequestFacts { standby: Some((&other, false)), ..fit }, "srv3 is no other standby"),
+            (RequestFacts { standby: Some((&other, true)), ..fit }, "commits are synchronous"),
         ] {
             let verdict = permit(facts).err().unwrap_or("permitted".to_owned());
             assert!(verdict.starts_with(expected), "{facts:?}: {verdict}");

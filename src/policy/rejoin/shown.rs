@@ -41,7 +41,7 @@ pub fn condition_of(plan: &Plan) -> Condition {
     Condition::degraded_standby(activity, reason)
 }
 
-/// The same while a worker may copy. Its speed is the reason then.
+/// Like `condition_of`, while a worker may copy. Its speed is the reason then.
 pub fn condition_with(plan: &Plan, speed: Option<Speed>) -> Condition {
     match (activity_of(plan), speed) {
         (cloning @ Activity::Cloning(_), Some(speed)) => Condition::degraded_standby(cloning, speed.to_string()),

@@ -136,7 +136,7 @@ pub fn setting_line(name: &str, value: &str) -> String {
 /// Includes the shared settings once more, at the end of `postgresql.conf`.
 pub const INCLUDE_SHARED: &str = "include_if_exists = 'conf.d/pgbaton_settings.conf'";
 
-/// The same for all of pgbaton's files. The administrator's others in `conf.d` keep their place.
+/// Like `INCLUDE_SHARED`, for all of pgbaton's files. The administrator's others in `conf.d` keep their place.
 pub fn last_includes() -> String {
     format!(
         "include_if_exists = 'conf.d/pgbaton.conf'\ninclude_if_exists = 'conf.d/pgbaton_node.conf'\n{INCLUDE_SHARED}\n"
@@ -163,7 +163,7 @@ pub fn joining_slot(node: &NodeName) -> String {
     SlotName::of(node).as_str().replacen("pgbaton_", "joining_", 1)
 }
 
-/// The same while the copy is being made, so that an unfinished one does not pass for finished.
+/// Like `joining_slot`, while the copy is being made, so that an unfinished one does not pass for finished.
 pub fn copying_slot(node: &NodeName) -> String {
     joining_slot(node).replacen("joining_", "copying_", 1)
 }

@@ -48,7 +48,7 @@ const OF_POSTGRESQL: [(&str, &str); 6] = [
     ("pg_ident", "the file stays as it is; change it on each node"),
 ];
 
-/// The same by a key of the shared configuration.
+/// Like `OF_POSTGRESQL`, by a key of the shared configuration.
 const OF_CLUSTER: [(&str, &str); 3] = [
     ("maximum_lag_on_failover", "set the parameter maxlag"),
     ("check_timeline", "every election does that"),

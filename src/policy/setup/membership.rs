@@ -95,7 +95,7 @@ fn obstacle(overview: &Overview, member: &Member) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::findings::facts::Facts;
+    use crate::policy::findings::facts::ClusterFacts;
     use crate::policy::overview::sample::{Change, changed, node, server, stop};
 
     #[test]
@@ -115,7 +115,7 @@ mod tests {
         ];
         for (nodes, change, spare, expected) in rows {
             let nodes: Vec<_> = nodes.split(' ').map(node).collect();
-            let facts = Facts::of(changed(&[elsewhere, change]), String::new());
+            let facts = ClusterFacts::of(changed(&[elsewhere, change]), String::new());
             let verdict = format!("{:?}", permit_removal(&facts.overview, &Findings::of(&facts), &nodes, Some(spare)));
             assert!(verdict.replace('"', "").starts_with(expected), "{verdict}, not {expected}");
         }

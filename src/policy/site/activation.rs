@@ -48,7 +48,7 @@ impl FromStr for Token {
 
 /// What the administrator says, and what can be seen.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct ActivationFacts<'a> {
     /// The token from the other site.
     pub token: Option<Token>,
     /// The administrator vouches that the other site takes no writes, and gives up what only it has.
@@ -121,8 +121,8 @@ pub enum Refusal {
 }
 
 /// Decides.
-pub fn plan(facts: &Facts<'_>) -> Result<Plan, Refusal> {
-    let Facts { known, best, .. } = facts;
+pub fn plan(facts: &ActivationFacts<'_>) -> Result<Plan, Refusal> {
+    let ActivationFacts { known, best, .. } = facts;
     match facts.other {
         Some(other) if other.system != best.system => {
             return Err(Refusal::Foreign(adoption::Refusal::Foreign(other.system, best.system)));
@@ -165,7 +165,7 @@ pub fn had_last_primary(known: &Known<'_>, timeline: Timeline) -> bool {
     }
 }
 
-fn check_token(facts: &Facts<'_>, Token { system, checkpoint }: Token) -> Result<(), Refusal> {
+fn check_token(facts: &ActivationFacts<'_>, Token { system, checkpoint }: Token) -> Result<(), Refusal> {
     if system != facts.best.system {
         return Err(Refusal::ForeignToken(system, facts.best.system));
     }

@@ -17,7 +17,7 @@
 //! Sites that are cut apart would both take the next ID, and `pg_rewind` cannot tell such timelines apart. So a site
 //! that goes above an ID of the other site leaves [`GAP`] IDs to that site's failovers.
 
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::types::{Common, History, NodeName, Position, Record, Role, SystemId, Timeline};
 
 /// It is small because each skipped ID costs a history file, which every standby fetches.
@@ -46,9 +46,9 @@ pub struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    pub fn of(durable: &'a Durable) -> Self {
-        let record = durable.record.as_ref();
-        Known { record, announced: durable.announced, system: record.map(|record| record.system) }
+    pub fn of(records: &'a Records) -> Self {
+        let record = records.record.as_ref();
+        Known { record, announced: records.announced, system: record.map(|record| record.system) }
     }
 
     /// The timeline on record.
@@ -130,10 +130,11 @@ pub fn judge(known: &Known<'_>, other: &Identity, history: &History) -> Result<S
         return Err(Refusal::Foreign(other.system, ours));
     }
     let (theirs, highest) = (other.position.timeline, known.timeline().max(known.announced));
-    if let Some(last) = known.own().map(|record| record.history.last()) {
-        if Some(theirs) > highest && !history.stretches().iter().any(|stretch| stretch.is_same(&last)) {
-            return Err(Refusal::BothPromoted(theirs, last.timeline));
-        }
+    if let Some(last) = known.own().map(|record| record.history.last())
+        && Some(theirs) > highest
+        && !history.stretches().iter().any(|stretch| stretch.is_same(&last))
+    {
+        return Err(Refusal::BothPromoted(theirs, last.timeline));
     }
     let is_adopted = known.adopted().is_some_and(|record| record.history.common(history) == Common::All);
     match highest {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::adoption::{Identity, Known, Refusal, Step};
 use crate::parameters::{Endpoint, Parameters};
 use crate::policy::constraints;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Status;
 use crate::policy::silence::Silence;
@@ -109,7 +109,7 @@ pub fn last_heard(heard: &BTreeMap<NodeName, Heard>) -> Option<&Heard> {
 pub struct StandbySite {
     /// The standby leader, and where its server is reached.
     pub leader: Option<(NodeName, String)>,
-    pub durable: Durable,
+    pub records: Records,
     /// The other site, or why it is not known.
     pub other: Result<Judged, String>,
 }
@@ -118,7 +118,7 @@ impl StandbySite {
     /// The other site's primary and its record, if it writes the adopted timeline. It is the source of every rejoin.
     pub fn followed(&self) -> Option<(&Other, &Record)> {
         let Ok((other, Ok(Step::Follow))) = &self.other else { return None };
-        Some((other, self.durable.record.as_ref()?))
+        Some((other, self.records.record.as_ref()?))
     }
 
     pub fn is_led_by(&self, node: &NodeName) -> bool {
@@ -160,7 +160,7 @@ impl View {
 /// Whether the last primary on record is the other site, and there is none here.
 pub fn follows_other_site(overview: &Overview) -> bool {
     overview.definition.parameters().has_other_site()
-        && Known::of(&overview.durable).adopted().is_some()
+        && Known::of(&overview.records).adopted().is_some()
         && overview.primaries().is_empty()
 }
 

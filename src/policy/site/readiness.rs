@@ -82,7 +82,7 @@ pub fn judge(
     heard: &BTreeMap<NodeName, Heard>,
     requests: &[TicketRequest],
 ) -> Result<String, String> {
-    let known = Known::of(&overview.durable);
+    let known = Known::of(&overview.records);
     if !overview.status.has_quorum || overview.status.is_unmanaged {
         return Err("this site is paused, unmanaged or without quorum, so it would promote nobody".to_owned());
     }
@@ -90,7 +90,9 @@ pub fn judge(
         return Ok(format!("{} is activating this site", request.who));
     }
     let runs = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(|it| it.holds_its_port());
-    for (node, heard) in heard.iter().filter(|(node, _)| runs(node) && !overview.durable.lacks.contains_key(*node)) {
+    for (node, heard) in
+        heard.iter().filter(|(node, _)| runs(node) && !overview.records.disqualifications.contains_key(*node))
+    {
         let (age, Heard { ours, theirs, .. }) = (overview.at.since(heard.at), *heard);
         let is_level = match heard.role {
             Role::Primary => age <= WRITING && is_near(ours, theirs),
@@ -111,7 +113,7 @@ pub fn judge(
 
 /// The request that has neither lapsed nor led to a promotion yet.
 pub fn activation_under_way<'a>(overview: &Overview, requests: &'a [TicketRequest]) -> Option<&'a TicketRequest> {
-    let timeline = Known::of(&overview.durable).timeline();
+    let timeline = Known::of(&overview.records).timeline();
     requests.iter().find(|it| Some(it.leaving) == timeline && overview.at <= it.until)
 }
 
@@ -123,7 +125,7 @@ mod tests {
 
     fn site(last_primary: &str) -> Overview {
         let (mut overview, history) = (changed(&[]), "1@0/0 8@0/100".parse().unwrap());
-        overview.durable.record = Some(Record { system: SystemId(7), primary: node(last_primary), history });
+        overview.records.record = Some(Record { system: SystemId(7), primary: node(last_primary), history });
         overview
     }
 

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | empty | yes | set it to the node's own slot |
 //! | empty | no, or not known | none: a standby that asks for a slot that is not there cannot stream |
-//! | its own slot, and nothing streams for [`PATIENCE`] | no | reset it, to stream without a slot |
+//! | its own slot, and nothing streams for [`TIME_LIMIT`] | no | reset it, to stream without a slot |
 //! | its own slot | else | none |
 //! | another slot of the agent's, copied with another node's files | yes | set it to the node's own slot |
 //! | the same | no, or not known | reset it: it never works |
@@ -18,7 +18,7 @@ use crate::types::SlotName;
 
 /// How long a standby tries in vain to stream before it gives its slot up. The WAL receiver tries every 5 seconds
 /// (`wal_retrieve_retry_interval`), and a new primary makes missing slots in its first monitor.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// What a standby knows of its slot.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ pub fn next(view: &View<'_>, provided: Option<bool>) -> Step {
                 Step::Keep
             }
         }
-        Some(false) if view.value == view.own.as_str() && view.not_streaming_for >= PATIENCE => Step::Reset,
+        Some(false) if view.value == view.own.as_str() && view.not_streaming_for >= TIME_LIMIT => Step::Reset,
         _ if view.value == view.own.as_str() => Step::Keep,
         Some(true) => Step::Set,
         Some(false) | None if is_the_agents => Step::Reset,
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn every_value_has_its_step() {
-        for not_streaming_for in [NOT_LONG, PATIENCE] {
+        for not_streaming_for in [NOT_LONG, TIME_LIMIT] {
             assert_eq!(steps("", true, not_streaming_for), [Set, Keep, Keep]);
             assert_eq!(steps("pgbaton_srv2", true, not_streaming_for), [Set, Reset, Reset]);
             assert_eq!(steps("mine", true, not_streaming_for), [Keep; 3]);
@@ -96,6 +96,6 @@ mod tests {
             assert_eq!(steps("pgbaton_srv2", false, not_streaming_for), [Reset; 3]);
         }
         assert_eq!(steps("pgbaton_srv1", true, NOT_LONG), [Keep; 3]);
-        assert_eq!(steps("pgbaton_srv1", true, PATIENCE), [Keep, Reset, Keep]);
+        assert_eq!(steps("pgbaton_srv1", true, TIME_LIMIT), [Keep, Reset, Keep]);
     }
 }

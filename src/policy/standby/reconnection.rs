@@ -14,11 +14,12 @@ use crate::types::{Conninfo, Lsn, Timeline};
 /// The wait after the first attempt, if that has failed. A new primary may have yet to create the slot.
 const AFTER_FAILURE: Duration = Duration::from_millis(100);
 
-/// The same if it streams the old timeline and gets nothing: the former primary may have had the address a moment ago.
+/// Like `AFTER_FAILURE`, if it streams the old timeline and gets nothing: the former primary may have had the address a
+/// moment ago.
 const AFTER_SILENCE: Duration = Duration::from_millis(500);
 
-/// The same for the first WAL receiver. It has the new timeline's history by then, and is being
-/// sent its last segment again (`RequestXLogStreaming` in walreceiverfuncs.c). The next one skips that copy.
+/// Like `AFTER_SILENCE`, for the first WAL receiver. It has the new timeline's history by then, and is being sent its
+/// last segment again (`RequestXLogStreaming` in walreceiverfuncs.c). The next one skips that copy.
 const AFTER_RESENDING: Duration = Duration::from_millis(100);
 
 /// After so many attempts, a WAL receiver is left to run.
@@ -58,8 +59,9 @@ pub fn next(seen: Seen, new: Timeline, attempts: Attempts, has_receiver: impl Fn
     let Attempts { count: attempts, idle, login } = attempts;
     let has_waited =
         |first: Duration| attempts == 0 || idle >= first.saturating_mul(2_u32.saturating_pow(attempts - 1));
-    let patience = if attempts == 1 { AFTER_RESENDING } else { AFTER_SILENCE };
-    let gets_nothing = seen.streams.is_some() && attempts < INTERRUPTIONS && has_waited(patience) && idle >= 2 * login;
+    let time_limit = if attempts == 1 { AFTER_RESENDING } else { AFTER_SILENCE };
+    let gets_nothing =
+        seen.streams.is_some() && attempts < INTERRUPTIONS && has_waited(time_limit) && idle >= 2 * login;
     if seen.streams >= Some(new) {
         Step::Done
     } else if seen.is_busy {

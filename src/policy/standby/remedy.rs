@@ -56,7 +56,7 @@ pub enum Comparison {
 
 /// What is known of a standby that does not follow. Whatever could not be found out has its default.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Facts<'a> {
+pub struct RemedyFacts<'a> {
     pub occasion: Occasion,
     /// The primary's timeline.
     pub primary: Option<Timeline>,
@@ -110,7 +110,7 @@ impl Cause {
     }
 }
 
-pub fn decide(facts: &Facts) -> Remedy {
+pub fn decide(facts: &RemedyFacts) -> Remedy {
     if let Some(own) = facts.misses_checkpoint_of {
         return Remedy::Restart(Cause::MissingCheckpoint { own });
     }
@@ -133,10 +133,11 @@ pub fn decide(facts: &Facts) -> Remedy {
     if let Some(overrides) = overrides_to_drop(facts, primary) {
         return Remedy::Restart(Cause::ObsoleteOverrides(overrides));
     }
-    if let Some(abandoned) = facts.abandoned_target {
-        if facts.has_replayed && facts.monitors_without_stream >= LOOKS {
-            return Remedy::Restart(Cause::AbandonedTarget { abandoned, wanted: primary });
-        }
+    if let Some(abandoned) = facts.abandoned_target
+        && facts.has_replayed
+        && facts.monitors_without_stream >= LOOKS
+    {
+        return Remedy::Restart(Cause::AbandonedTarget { abandoned, wanted: primary });
     }
     if facts.comparison == Comparison::TooFarBehind {
         return Remedy::CatchUp;
@@ -144,7 +145,7 @@ pub fn decide(facts: &Facts) -> Remedy {
     if facts.archive_hangs { Remedy::Restart(Cause::HangingArchive) } else { Remedy::Nothing }
 }
 
-fn overrides_to_drop(facts: &Facts, primary: Timeline) -> Option<Override> {
+fn overrides_to_drop(facts: &RemedyFacts, primary: Timeline) -> Option<Override> {
     let overrides = facts.overrides?;
     let is_the_moment = match facts.occasion {
         Occasion::Monitor => facts.has_replayed || facts.comparison != Comparison::NotMade,
@@ -173,12 +174,12 @@ mod tests {
     const CONFINED: Override = Override::OnTimeline(Timeline(1));
     const DROP: Remedy = Remedy::Restart(Cause::ObsoleteOverrides(CONFINED));
 
-    fn beside_a_primary() -> Facts<'static> {
-        Facts { primary: Some(Timeline(3)), ..Facts::default() }
+    fn beside_a_primary() -> RemedyFacts<'static> {
+        RemedyFacts { primary: Some(Timeline(3)), ..RemedyFacts::default() }
     }
 
-    fn with_every_fault() -> Facts<'static> {
-        Facts {
+    fn with_every_fault() -> RemedyFacts<'static> {
+        RemedyFacts {
             comparison: Comparison::CannotFollow,
             monitors_without_stream: LOOKS,
             stall: Some(Stall::Idle(STANDSTILL)),
@@ -195,7 +196,7 @@ mod tests {
     #[test]
     fn the_first_row_that_applies_decides() {
         let abandoned = Cause::AbandonedTarget { abandoned: Timeline(2), wanted: Timeline(3) };
-        type Cure = fn(&mut Facts);
+        type Cure = fn(&mut RemedyFacts);
         let rows: [(Remedy, Cure); 9] = [
             (Remedy::Restart(Cause::MissingCheckpoint { own: Timeline(1) }), |it| it.misses_checkpoint_of = None),
             (Remedy::Rejoin, |it| it.comparison = Comparison::CanFollow),
@@ -216,9 +217,9 @@ mod tests {
 
     #[test]
     fn without_a_primary_only_a_missing_checkpoint_is_mended() {
-        let facts = Facts { primary: None, ..with_every_fault() };
+        let facts = RemedyFacts { primary: None, ..with_every_fault() };
         assert!(matches!(decide(&facts), Remedy::Restart(cause) if !cause.needs_primary()));
-        assert_eq!(decide(&Facts { misses_checkpoint_of: None, ..facts }), Remedy::Nothing);
+        assert_eq!(decide(&RemedyFacts { misses_checkpoint_of: None, ..facts }), Remedy::Nothing);
     }
 
     #[test]
@@ -231,7 +232,7 @@ mod tests {
             (Stall::LowerSettings, true, false, Remedy::Restart(Cause::Stalled)),
             (Stall::Timeline, false, false, Remedy::Nothing),
         ] {
-            let facts = Facts { stall: Some(stall), was_restarted_here, waits_for_disk, ..beside_a_primary() };
+            let facts = RemedyFacts { stall: Some(stall), was_restarted_here, waits_for_disk, ..beside_a_primary() };
             assert_eq!(decide(&facts), expected, "{facts:?}");
         }
     }
@@ -260,7 +261,7 @@ mod tests {
             (Occasion::Monitor, false, Remedy::Nothing),
             (Occasion::MonitorAfterRejoin, true, Remedy::Nothing),
         ] {
-            let facts = Facts { occasion, has_replayed, overrides: Some(CONFINED), ..beside_a_primary() };
+            let facts = RemedyFacts { occasion, has_replayed, overrides: Some(CONFINED), ..beside_a_primary() };
             assert_eq!(decide(&facts), expected, "{facts:?}");
         }
     }

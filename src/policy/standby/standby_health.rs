@@ -24,7 +24,7 @@ use crate::types::{History, Lsn, Position, Timeline};
 
 /// How the timeline that a standby receives relates to the primary's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Course {
+pub enum TimelineRelation {
     /// It is the primary's, as far as is known.
     #[default]
     Same,
@@ -34,15 +34,15 @@ pub enum Course {
     Abandoned,
 }
 
-impl Course {
+impl TimelineRelation {
     /// `at` has the timeline that is received, and the end of replay.
     pub fn of(at: Position, primary: &History) -> Self {
         if at.timeline == primary.last().timeline {
-            Course::Same
+            TimelineRelation::Same
         } else if primary.has(at.timeline) && primary.timeline_at(Lsn(at.end.0.saturating_add(1))) <= at.timeline {
-            Course::BeforeFork
+            TimelineRelation::BeforeFork
         } else {
-            Course::Abandoned
+            TimelineRelation::Abandoned
         }
     }
 }
@@ -65,8 +65,8 @@ pub enum Hold {
 
 /// What is known of a standby.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Facts {
-    pub course: Course,
+pub struct HealthFacts {
+    pub relation: TimelineRelation,
     pub hold: Option<Hold>,
     /// How long it has lacked WAL without advancing; `None` if it lacks none.
     pub idle: Option<Duration>,
@@ -94,12 +94,12 @@ impl Health {
     }
 }
 
-pub fn judge(facts: Facts) -> Health {
+pub fn judge(facts: HealthFacts) -> Health {
     match (facts.hold, facts.idle) {
         (Some(Hold::LowerSettings), _) => Health::Stalled(Stall::LowerSettings),
         (Some(Hold::Delay | Hold::Pause | Hold::Query), _) => Health::HeldBack,
-        (None, _) if facts.course == Course::Abandoned => Health::Stalled(Stall::Timeline),
-        (None, None) if facts.course == Course::Same => Health::CaughtUp,
+        (None, _) if facts.relation == TimelineRelation::Abandoned => Health::Stalled(Stall::Timeline),
+        (None, None) if facts.relation == TimelineRelation::Same => Health::CaughtUp,
         (None, Some(idle)) if idle >= STALLED => Health::Stalled(Stall::Idle(idle)),
         (None, _) => Health::Advancing,
     }
@@ -131,7 +131,7 @@ impl Progress {
 /// The health of a standby as its primary sees it, by the progress of what it has flushed. No hold on replay keeps a
 /// connected WAL receiver from flushing, and one on an abandoned timeline stays at the fork.
 pub fn judge_receiver(flushed: Option<Progress>, now_ms: u64) -> Health {
-    judge(Facts { idle: flushed.map(|progress| progress.idle(now_ms)), ..Facts::default() })
+    judge(HealthFacts { idle: flushed.map(|progress| progress.idle(now_ms)), ..HealthFacts::default() })
 }
 
 #[cfg(test)]
@@ -140,8 +140,8 @@ mod tests {
 
     #[test]
     fn only_a_standby_that_gets_no_closer_for_no_good_reason_is_stalled() {
-        use Course::*;
-        for (course, hold, idle, health) in [
+        use TimelineRelation::*;
+        for (relation, hold, idle, health) in [
             (Same, None, None, Health::CaughtUp),
             (Same, None, Some(9), Health::Advancing),
             (Same, None, Some(10), Health::Stalled(Stall::Idle(STALLED))),
@@ -154,7 +154,7 @@ mod tests {
             (Abandoned, Some(Hold::Pause), Some(3600), Health::HeldBack),
             (Same, Some(Hold::LowerSettings), Some(0), Health::Stalled(Stall::LowerSettings)),
         ] {
-            let facts = Facts { course, hold, idle: idle.map(Duration::from_secs) };
+            let facts = HealthFacts { relation, hold, idle: idle.map(Duration::from_secs) };
             assert_eq!(judge(facts), health, "{facts:?}");
         }
     }
@@ -162,17 +162,17 @@ mod tests {
     #[test]
     fn an_older_timeline_leads_to_the_primary_only_up_to_the_fork() {
         let primary = History::of_file(Timeline(4), "1\t0/100\tx\n3\t0/200\tx\n").unwrap();
-        for (timeline, end, course) in [
-            (1, 0xFF, Course::BeforeFork),
-            (1, 0x100, Course::Abandoned),
-            (2, 0x80, Course::Abandoned),
-            (3, 0x100, Course::BeforeFork),
-            (3, 0x208, Course::Abandoned),
-            (4, 0x200, Course::Same),
-            (5, 0x300, Course::Abandoned),
+        for (timeline, end, relation) in [
+            (1, 0xFF, TimelineRelation::BeforeFork),
+            (1, 0x100, TimelineRelation::Abandoned),
+            (2, 0x80, TimelineRelation::Abandoned),
+            (3, 0x100, TimelineRelation::BeforeFork),
+            (3, 0x208, TimelineRelation::Abandoned),
+            (4, 0x200, TimelineRelation::Same),
+            (5, 0x300, TimelineRelation::Abandoned),
         ] {
             let at = Position { timeline: Timeline(timeline), end: Lsn(end) };
-            assert_eq!(Course::of(at, &primary), course, "{at}");
+            assert_eq!(TimelineRelation::of(at, &primary), relation, "{at}");
         }
     }
 

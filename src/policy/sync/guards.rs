@@ -1,52 +1,52 @@
 //! The guards that keep the record of synchronous commits true.
 //!
-//! # The setting and the claim
+//! # The setting and the record
 //!
-//! Which changes keep the claim true? Any order of steps that obeys these guards loses no acknowledged commit.
+//! Which changes keep the record true? Any order of steps that obeys these guards loses no acknowledged commit.
 //!
 //! | change | allowed if |
 //! |---|---|
-//! | the setting ([`may_set`]) | commits under it have the copies that the claim says, even while it is mixed with earlier ones |
-//! | the claim ([`may_record`]) | commits under every setting that may be in effect have the copies that it says, and so have all earlier ones: by the old claim, or because enough nodes have confirmed them |
-//! | a promotion ([`covers`]) | so many of the claim's nodes have voted that one of them has every commit; and the candidate's setting passes [`may_set`] |
+//! | the setting ([`may_set`]) | commits under it have the copies that the record says, even while it is mixed with earlier ones |
+//! | the record ([`may_record`]) | commits under every setting that may be in effect have the copies that it says, and so have all earlier ones: by the old record, or because enough nodes have confirmed them |
+//! | a promotion ([`covers`]) | so many of the record's nodes have voted that one of them has every commit; and the candidate's setting passes [`may_set`] |
 //!
-//! [`obstacle`] is the fourth guard: the claim must not be written to a copy of the configuration that may lose.
+//! [`obstacle`] is the fourth guard: the record must not be written to a copy of the configuration that may lose.
 //!
 //! # Membership
 //!
-//! May this primary change the claim, or rely on it to change its setting?
+//! May this primary change the record, or rely on it to change its setting?
 //!
-//! Every node has its own copy of the cluster configuration, and Pacemaker accepts writes without quorum. A claim that
+//! Every node has its own copy of the cluster configuration, and Pacemaker accepts writes without quorum. A record that
 //! only this partition has must not let a primary acknowledge commits alone while another partition elects.
 //!
 //! | the cluster | |
 //! |---|---|
 //! | has no quorum here | no |
-//! | has lost a node and not fenced it | no: that node may elect by the old claim |
+//! | has lost a node and not fenced it | no: that node may elect by the old record |
 //! | has fewer than half of its nodes online | no: a later majority may include none of them |
 //! | otherwise | yes |
 
 use std::fmt;
 
-use crate::types::{Claim, NodeName, Nodes, StandbyNames, listed};
+use crate::types::{NodeName, Nodes, StandbyNames, SyncRecord, listed};
 
-/// How many standbys must confirm a commit of `primary` to keep the claim.
-pub fn needed(primary: &NodeName, claim: &Claim) -> usize {
-    claim.copies - usize::from(claim.nodes.contains(primary))
+/// How many standbys must confirm a commit of `primary` to keep the record.
+pub fn needed(primary: &NodeName, sync_record: &SyncRecord) -> usize {
+    sync_record.copies - usize::from(sync_record.nodes.contains(primary))
 }
 
 /// Whether `primary` may acknowledge commits under this setting.
 ///
 /// The senders read a change one by one. Each has its own count, but sees the others' priorities in shared memory
 /// (`SyncRepGetCandidateStandbys` in syncrep.c). So the lowest count of any recent setting may apply to the names of all
-/// of them, and a higher count does not make up for a name outside of the claim.
-pub fn may_set(primary: &NodeName, setting: &StandbyNames, claim: &Claim) -> bool {
-    let needed = needed(primary, claim);
-    needed == 0 || (setting.count >= needed && setting.names.iter().all(|name| claim.nodes.contains(name)))
+/// of them, and a higher count does not make up for a name outside of the record.
+pub fn may_set(primary: &NodeName, setting: &StandbyNames, sync_record: &SyncRecord) -> bool {
+    let needed = needed(primary, sync_record);
+    needed == 0 || (setting.count >= needed && setting.names.iter().all(|name| sync_record.nodes.contains(name)))
 }
 
 /// Whether `new` is true whenever `old` is, and is kept by every setting that keeps `old`.
-pub fn follows(old: &Claim, new: &Claim) -> bool {
+pub fn follows(old: &SyncRecord, new: &SyncRecord) -> bool {
     new.copies <= old.copies && new.nodes.is_superset(&old.nodes)
 }
 
@@ -55,20 +55,20 @@ pub fn follows(old: &Claim, new: &Claim) -> bool {
 pub fn may_record(
     primary: &NodeName,
     in_effect: &[&StandbyNames],
-    (old, new): (&Claim, &Claim),
+    (old, new): (&SyncRecord, &SyncRecord),
     confirmed: Option<&Nodes>,
 ) -> bool {
     let is_confirmed = confirmed.is_some_and(|nodes| nodes.intersection(&new.nodes).count() >= new.copies);
-    let is_trivial = *new == Claim::alone(primary);
+    let is_trivial = *new == SyncRecord::alone(primary);
     new.is_possible()
         && in_effect.iter().all(|setting| may_set(primary, setting, new))
         && (follows(old, new) || is_confirmed || is_trivial)
 }
 
-/// Whether every acknowledged commit is on at least one of `voters`: too few of the claim's nodes are missing to hold
+/// Whether every acknowledged commit is on at least one of `voters`: too few of the record's nodes are missing to hold
 /// all copies of one.
-pub fn covers(voters: &Nodes, claim: &Claim) -> bool {
-    claim.nodes.difference(voters).count() < claim.copies
+pub fn covers(voters: &Nodes, sync_record: &SyncRecord) -> bool {
+    sync_record.nodes.difference(voters).count() < sync_record.copies
 }
 
 /// The nodes as Pacemaker sees them. Remote nodes have no copy of the configuration, and appear only in `running`.

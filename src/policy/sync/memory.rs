@@ -8,8 +8,8 @@ use super::sending::{Cancelled, Look, Waits};
 use super::standbys::{IdentityAnswer, Track};
 use super::target::Known;
 use super::zones::Zones;
-use crate::policy::election::durable::Durable;
-use crate::types::{Claim, Lsn, NodeName, Nodes, Position, Recorded, Timeline};
+use crate::policy::election::records::Records;
+use crate::types::{Lsn, NodeName, Nodes, Position, Recorded, SyncRecord, Timeline};
 
 /// A change is dated back to the previous look, but by no more than the usual interval of a monitor.
 const INTERVAL_MS: u64 = 2000;
@@ -43,7 +43,7 @@ pub struct Memory {
     pub zones: Option<(Zones, u64)>,
     /// There is a record, which `sync=off` has to remove.
     pub has_record: bool,
-    /// How far the standbys have confirmed the WAL under a claim of several copies; `None` once commits do not wait.
+    /// How far the standbys have confirmed the WAL under a record of several copies; `None` once commits do not wait.
     pub confirmed: Option<Position>,
     /// Where the WAL ended at the election. What a standby reports up to there is of earlier timelines.
     fork: Option<Lsn>,
@@ -86,9 +86,9 @@ impl Memory {
         self.waits.observe(look, since)
     }
 
-    /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the claim that the setting keeps.
-    pub fn note_confirmed(&mut self, look: &Look, timeline: Option<Timeline>, kept: Option<&Claim>) {
-        let is_claimed = kept.is_some_and(|claim| claim.copies > 1);
+    /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the record that the setting keeps.
+    pub fn note_confirmed(&mut self, look: &Look, timeline: Option<Timeline>, kept: Option<&SyncRecord>) {
+        let is_claimed = kept.is_some_and(|sync_record| sync_record.copies > 1);
         let end = look.confirmed_end().filter(|end| Some(*end) > self.fork);
         let now = timeline.zip(end).map(|(timeline, end)| Position { timeline, end });
         self.confirmed = self.confirmed.max(now.filter(|_| is_claimed)).filter(|_| look.makes_commits_wait());
@@ -96,15 +96,15 @@ impl Memory {
 
     /// Forgets all before a promotion at `ours`. No standby may ever reach the new primary, so that position stands in for
     /// what was confirmed. The last primary knows better: its WAL may end in commits that still waited.
-    pub fn begin_anew(&mut self, ours: Position, claim: Option<&Claim>, was_last_primary: bool) {
+    pub fn begin_anew(&mut self, ours: Position, sync_record: Option<&SyncRecord>, was_last_primary: bool) {
         let confirmed = self.confirmed.filter(|_| was_last_primary).unwrap_or(ours);
-        let confirmed = claim.filter(|claim| claim.copies > 1).map(|_| confirmed);
+        let confirmed = sync_record.filter(|sync_record| sync_record.copies > 1).map(|_| confirmed);
         *self = Memory { confirmed, fork: Some(ours.end), zones: self.zones.take(), ..Memory::default() };
     }
 
     /// Takes in the configuration, which a monitor has read for another reason. What has changed is read again.
-    pub fn refresh(&mut self, durable: &Durable) {
-        let read = Known::of(durable);
+    pub fn refresh(&mut self, records: &Records) {
+        let read = Known::of(records);
         self.has_record = read.recorded != Recorded::Absent;
         self.known = self.known.take().filter(|known| *known == read);
     }
@@ -154,7 +154,7 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use super::super::sending::tests::{look, sender};
-    use super::super::target::tests::{any, claim};
+    use super::super::target::tests::{any, sync_record};
     use super::*;
 
     fn on(timeline: u32, end: u64) -> Position {
@@ -169,9 +169,14 @@ mod tests {
             (2, true, 40, Some(on(1, 30))),
             (1, true, 51, None),
         ] {
-            let (mut memory, claim) = (Memory { confirmed: Some(on(1, 30)), ..Memory::default() }, claim(copies, "ap"));
-            memory.begin_anew(on(1, 50), Some(&claim), was_last);
-            memory.note_confirmed(&look(&any(1, "a"), 99, &[sender("a", replayed)]), Some(Timeline(2)), Some(&claim));
+            let (mut memory, sync_record) =
+                (Memory { confirmed: Some(on(1, 30)), ..Memory::default() }, sync_record(copies, "ap"));
+            memory.begin_anew(on(1, 50), Some(&sync_record), was_last);
+            memory.note_confirmed(
+                &look(&any(1, "a"), 99, &[sender("a", replayed)]),
+                Some(Timeline(2)),
+                Some(&sync_record),
+            );
             assert_eq!(memory.confirmed, expected, "{copies} {was_last} {replayed}");
         }
     }

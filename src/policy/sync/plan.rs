@@ -17,7 +17,7 @@ use super::sending::Look;
 use super::standbys::{self, Out, Standings, are_too_few, counting, judge};
 use super::target::{Known, Wish, in_order, target};
 use super::zones::falls_back;
-use crate::types::{Claim, Lsn, NodeName, Nodes, StandbyNames, SyncMethod};
+use crate::types::{Lsn, NodeName, Nodes, StandbyNames, SyncMethod, SyncRecord};
 
 /// A commit that has waited longer than between two monitors shows that a confirmation would wait in vain, too, and
 /// only delay the next look.
@@ -38,7 +38,7 @@ pub enum Occasion {
 
 /// What a primary knows.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct SyncFacts<'a> {
     /// Its node.
     pub own: &'a NodeName,
     /// The parameters.
@@ -66,8 +66,8 @@ pub struct Plan {
     pub step: Step,
     /// Which standbys count.
     pub standings: Standings,
-    /// The claim on record, if the setting keeps it.
-    pub kept: Option<Claim>,
+    /// The record, if the setting keeps it.
+    pub kept: Option<SyncRecord>,
     /// The standbys that count and are connected.
     pub connected: Nodes,
     /// A commit has waited for `sync_timeout`.
@@ -80,14 +80,14 @@ pub struct Plan {
 }
 
 /// Decides.
-pub fn plan(facts: Facts<'_>) -> Plan {
-    let Facts { own, wish, look, memory, known, running, now, .. } = facts;
+pub fn plan(facts: SyncFacts<'_>) -> Plan {
+    let SyncFacts { own, wish, look, memory, known, running, now, .. } = facts;
     let (setting, overdue, stalled) = (look.setting(), held_up(facts, wish.timeout), held_up(facts, STALLED));
     let named = setting.as_ref().map_or(&[][..], |setting| &setting.names);
     let (tracks, ranks, leaving) = (&memory.tracks, &known.ranks, &memory.leaving());
     let hands_over = memory.handover.is_some();
     let seen =
-        standbys::Facts { hands_over, wish, look, named, tracks, ranks, leaving, running, overdue, stalled, now };
+        standbys::SenderFacts { hands_over, wish, look, named, tracks, ranks, leaving, running, overdue, stalled, now };
     let nameable = judge_by_zone(own, memory, seen);
     // A standby of the primary's zone confirms commits for as long as it is named.
     let still_named = judge(seen).into_iter().filter(|(node, _)| named.contains(node));
@@ -98,15 +98,21 @@ pub fn plan(facts: Facts<'_>) -> Plan {
     let wish = &Wish { method, ..*wish };
     let target = target(wish, &eligible(&nameable, known, wish), &counting, named);
     let confirmed = facts.confirmed.filter(|(under, _)| Some(under) == setting.as_ref()).map(|(_, nodes)| nodes);
-    let step = match known.recorded.claim() {
-        Some(claim) if claim.nodes.iter().any(|node| is_disowned(node, &standings)) => Step::Retract,
-        Some(_) | None => {
-            next(next::Facts { own, setting: setting.as_ref(), recorded: &known.recorded, target: &target, confirmed })
-        }
+    let step = match known.recorded.sync_record() {
+        Some(sync_record) if sync_record.nodes.iter().any(|node| is_disowned(node, &standings)) => Step::Retract,
+        Some(_) | None => next(next::StepFacts {
+            own,
+            setting: setting.as_ref(),
+            recorded: &known.recorded,
+            target: &target,
+            confirmed,
+        }),
     };
     let is_stuck = setting.as_ref().is_some_and(|setting| are_too_few(setting, &standings));
-    let kept =
-        known.recorded.claim().filter(|claim| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), claim));
+    let kept = known
+        .recorded
+        .sync_record()
+        .filter(|sync_record| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), sync_record));
     let is_silent = |node| look.sender(node).is_none_or(|sender| look.progress(sender) < stalled);
     Plan {
         step: if is_due(&step, is_stuck, &target, facts) { step } else { Step::Done },
@@ -120,17 +126,17 @@ pub fn plan(facts: Facts<'_>) -> Plan {
 }
 
 /// With zones, the standbys that may not be named get no standing. So they cannot stand in for one that is slow, either.
-fn judge_by_zone(own: &NodeName, memory: &Memory, facts: standbys::Facts<'_>) -> Standings {
+fn judge_by_zone(own: &NodeName, memory: &Memory, facts: standbys::SenderFacts<'_>) -> Standings {
     let Some((zones, _)) = &memory.zones else { return judge(facts) };
     let mut tracks = facts.tracks.clone();
     tracks.retain(|node, _| zones.are_apart(own, node));
-    let apart = judge(standbys::Facts { tracks: &tracks, ..facts });
+    let apart = judge(standbys::SenderFacts { tracks: &tracks, ..facts });
     if falls_back(facts.wish, &counting(&apart)) { judge(facts) } else { apart }
 }
 
 /// The latest commit that the standbys have held up for so long.
-fn held_up(facts: Facts<'_>, span: Duration) -> Option<Lsn> {
-    let Facts { look, memory, now, .. } = facts;
+fn held_up(facts: SyncFacts<'_>, span: Duration) -> Option<Lsn> {
+    let SyncFacts { look, memory, now, .. } = facts;
     let setting = look.setting().filter(|setting| setting.count > 0);
     let is_held_up = |commit: &Lsn| setting.as_ref().is_none_or(|setting| !look.has_copies(setting, *commit));
     memory.waits.overdue(span, now).filter(is_held_up).max()
@@ -147,7 +153,7 @@ fn eligible(standings: &Standings, known: &Known, wish: &Wish) -> Vec<NodeName> 
     in_order(nameable, wish.method, &known.ranks)
 }
 
-fn is_due(step: &Step, is_stuck: bool, target: &StandbyNames, facts: Facts<'_>) -> bool {
+fn is_due(step: &Step, is_stuck: bool, target: &StandbyNames, facts: SyncFacts<'_>) -> bool {
     let has_leisure = match facts.occasion {
         Occasion::Monitor => !facts.memory.is_young(),
         Occasion::BeforeHandover => true,
@@ -165,22 +171,33 @@ fn is_due(step: &Step, is_stuck: bool, target: &StandbyNames, facts: Facts<'_>) 
 #[cfg(test)]
 mod tests {
     use super::super::sending::tests::{look, sender};
-    use super::super::target::tests::{ON, any, claim, node, nodes};
+    use super::super::target::tests::{ON, any, node, nodes, sync_record};
     use super::*;
     use crate::types::{Recorded, SystemId};
 
     /// The step of `p`, which has been watched for so long, while only `a` is connected and `leaving` are to be stopped.
-    fn step(occasion: Occasion, ms: u64, (setting, claim): (StandbyNames, Claim), leaving: &str) -> Step {
+    fn step(occasion: Occasion, ms: u64, (setting, sync_record): (StandbyNames, SyncRecord), leaving: &str) -> Step {
         let (own, look, mut memory) = (node("p"), look(&setting, 5, &[sender("a", 5)]), Memory::default());
-        let known = Known { recorded: Recorded::Claim(SystemId(1), claim), nodes: nodes("abp"), ..Known::default() };
+        let known =
+            Known { recorded: Recorded::Present(SystemId(1), sync_record), nodes: nodes("abp"), ..Known::default() };
         memory.note_leaving(&nodes::<Vec<_>>(leaving), 0);
         for now in [0, ms] {
             memory.observe(&look, known.nodes[..2].iter(), now);
         }
         let running = nodes("ap");
         let (memory, known, running) = (&memory, &known, Some(&running));
-        plan(Facts { own: &own, wish: &ON, occasion, look: &look, memory, known, running, confirmed: None, now: ms })
-            .step
+        plan(SyncFacts {
+            own: &own,
+            wish: &ON,
+            occasion,
+            look: &look,
+            memory,
+            known,
+            running,
+            confirmed: None,
+            now: ms,
+        })
+        .step
     }
 
     /// The plan of `p` when the commits at 7 and 9 have waited so long.
@@ -190,7 +207,17 @@ mod tests {
         memory.observe(&look, nodes::<Nodes>("ab").iter(), 0);
         let running = nodes(running);
         let (occasion, running) = (Occasion::Monitor, Some(&running));
-        plan(Facts { own, wish: &ON, occasion, look: &look, memory: &memory, known, running, confirmed: None, now: ms })
+        plan(SyncFacts {
+            own,
+            wish: &ON,
+            occasion,
+            look: &look,
+            memory: &memory,
+            known,
+            running,
+            confirmed: None,
+            now: ms,
+        })
     }
 
     #[test]
@@ -216,17 +243,17 @@ mod tests {
     #[test]
     fn only_what_is_urgent_is_done_while_pacemaker_waits_or_the_primary_is_new() {
         use Occasion::{BeforeStop, Monitor, Notification};
-        let wide = || (any(1, "ab"), claim(2, "abp"));
+        let wide = || (any(1, "ab"), sync_record(2, "abp"));
         for (occasion, ms, state, leaving, expected) in [
             (Monitor, 0, wide(), "", Step::Done),
             (Monitor, 2000, wide(), "", Step::Set(any(1, "a"))),
             (Notification, 2000, wide(), "", Step::Done),
             (BeforeStop, 2000, wide(), "b", Step::Set(any(1, "a"))),
-            (BeforeStop, 2000, (any(1, "a"), claim(2, "abp")), "b", Step::Done),
-            (Monitor, 2000, (any(1, "a"), claim(2, "abp")), "b", Step::Confirm),
-            (BeforeStop, 2000, (any(1, "a"), claim(2, "ap")), "a", Step::Record(claim(1, "p"))),
-            (Notification, 0, (any(1, "b"), claim(2, "bp")), "", Step::Record(claim(2, "abp"))),
-            (Notification, 0, (any(0, ""), claim(2, "ap")), "", Step::Retract),
+            (BeforeStop, 2000, (any(1, "a"), sync_record(2, "abp")), "b", Step::Done),
+            (Monitor, 2000, (any(1, "a"), sync_record(2, "abp")), "b", Step::Confirm),
+            (BeforeStop, 2000, (any(1, "a"), sync_record(2, "ap")), "a", Step::Record(sync_record(1, "p"))),
+            (Notification, 0, (any(1, "b"), sync_record(2, "bp")), "", Step::Record(sync_record(2, "abp"))),
+            (Notification, 0, (any(0, ""), sync_record(2, "ap")), "", Step::Retract),
         ] {
             assert_eq!(step(occasion, ms, state.clone(), leaving), expected, "{occasion:?} {ms} {state:?}");
         }

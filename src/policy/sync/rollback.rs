@@ -15,7 +15,7 @@
 //! An earlier agent raises `admin_epoch` and writes only the record, which the first row accepts. All resources share
 //! `admin_epoch`, so the last write may be another's.
 
-use crate::types::{Claim, Nodes, Recorded, SystemId};
+use crate::types::{Nodes, Recorded, SyncRecord, SystemId};
 
 /// What one reading of the CIB shows.
 #[derive(Clone, Debug, Default)]
@@ -25,7 +25,7 @@ pub struct Found {
     /// The `admin_epoch` beside it.
     pub epoch: Option<u32>,
     /// The copy in the status section, with its epoch.
-    pub copy: Option<(u32, SystemId, Claim)>,
+    pub copy: Option<(u32, SystemId, SyncRecord)>,
     /// The epochs beside the records of all resources.
     pub epochs: Vec<u32>,
     /// The epochs of the copies of all resources.
@@ -39,7 +39,7 @@ impl Found {
     pub fn is_intact(&self) -> bool {
         match &self.copy {
             Some((epoch, ..)) => self.epoch == Some(*epoch),
-            None => self.epoch.is_none() || self.recorded.claim().is_none(),
+            None => self.epoch.is_none() || self.recorded.sync_record().is_none(),
         }
     }
 
@@ -49,13 +49,13 @@ impl Found {
     }
 
     /// The record that takes the place of the configuration's, if that may have been rolled back or erased.
-    pub fn replacement(&self, admin_epoch: u32) -> Option<(SystemId, Claim)> {
-        let on_any_node = |old: &Claim| Claim { copies: 1, nodes: &self.nodes | &old.nodes };
+    pub fn replacement(&self, admin_epoch: u32) -> Option<(SystemId, SyncRecord)> {
+        let on_any_node = |old: &SyncRecord| SyncRecord { copies: 1, nodes: &self.nodes | &old.nodes };
         match (&self.copy, &self.recorded) {
             _ if self.is_intact() => None,
             (Some((_, system, copy)), _) if self.copied_epochs.contains(&admin_epoch) => Some((*system, copy.clone())),
             (Some((_, system, copy)), _) => Some((*system, on_any_node(copy))),
-            (None, Recorded::Claim(system, old)) => {
+            (None, Recorded::Present(system, old)) => {
                 (!self.epochs.contains(&admin_epoch)).then(|| (*system, on_any_node(old)))
             }
             (None, Recorded::Absent | Recorded::Unreadable(_)) => None,
@@ -63,10 +63,10 @@ impl Found {
     }
 
     /// The record, if it needs no replacement but lacks a copy that could replace it.
-    pub fn uncopied(&self, admin_epoch: u32) -> Option<(SystemId, Claim)> {
-        let Recorded::Claim(system, claim) = &self.recorded else { return None };
-        let is_copied = self.copy.as_ref().is_some_and(|(_, of, copy)| (of, copy) == (system, claim))
+    pub fn uncopied(&self, admin_epoch: u32) -> Option<(SystemId, SyncRecord)> {
+        let Recorded::Present(system, sync_record) = &self.recorded else { return None };
+        let is_copied = self.copy.as_ref().is_some_and(|(_, of, copy)| (of, copy) == (system, sync_record))
             && self.copied_epochs.contains(&admin_epoch);
-        (!is_copied && self.replacement(admin_epoch).is_none()).then(|| (*system, claim.clone()))
+        (!is_copied && self.replacement(admin_epoch).is_none()).then(|| (*system, sync_record.clone()))
     }
 }

@@ -174,7 +174,7 @@ pub type Standings = BTreeMap<NodeName, Option<Out>>;
 
 /// What a primary knows.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct SenderFacts<'a> {
     /// The parameters.
     pub wish: &'a Wish,
     /// The primary hands over to the nodes that are not leaving, which may be promoted only if they count.
@@ -200,7 +200,7 @@ pub struct Facts<'a> {
 }
 
 /// Decides for all standbys.
-pub fn judge(facts: Facts<'_>) -> Standings {
+pub fn judge(facts: SenderFacts<'_>) -> Standings {
     let mut standings = facts.tracks.iter().map(|(node, track)| (node.clone(), standing(node, track, facts))).collect();
     if counting(&standings).len() < facts.wish.standbys {
         let stand_ins = facts.tracks.iter().filter(|(node, track)| will_do(node, track, facts));
@@ -236,7 +236,7 @@ pub fn are_too_few(setting: &StandbyNames, standings: &Standings) -> bool {
     counting(standings).iter().filter(|node| setting.names.contains(node)).count() < setting.count
 }
 
-fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
+fn standing(node: &NodeName, track: &Track, facts: SenderFacts<'_>) -> Option<Out> {
     let is_named = facts.named.contains(node);
     let is_stopped = facts.running.is_some_and(|running| !running.contains(node));
     match facts.look.connection(node) {
@@ -263,7 +263,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
 }
 
 /// Whether a standby that is not ready, excluded or leaving counts because too few others do.
-fn will_do(node: &NodeName, track: &Track, facts: Facts<'_>) -> bool {
+fn will_do(node: &NodeName, track: &Track, facts: SenderFacts<'_>) -> bool {
     let Some(sender) = facts.look.sender(node).filter(|_| !facts.look.claims_too_much(node)) else { return false };
     let is_excluded = facts.ranks.get(node) == Some(&Rank::Excluded);
     match facts.hands_over {
@@ -273,7 +273,7 @@ fn will_do(node: &NodeName, track: &Track, facts: Facts<'_>) -> bool {
     }
 }
 
-fn holds_up(sender: &Sender, facts: Facts<'_>) -> bool {
+fn holds_up(sender: &Sender, facts: SenderFacts<'_>) -> bool {
     let Some(commit) = facts.overdue else { return false };
     // A sender that is catching up releases no commit (`SyncRepReleaseWaiters`).
     facts.look.progress(sender) < Some(commit) || sender.state != SenderState::Streaming
@@ -406,7 +406,7 @@ mod tests {
             }
             let Primary { tracks, ranks, leaving, running, overdue, .. } = &*self;
             let (named, running, overdue) = (&setting.names, running.as_ref(), *overdue);
-            let standings = judge(Facts {
+            let standings = judge(SenderFacts {
                 hands_over: self.hands_over,
                 wish: &Wish { is_strict: self.is_strict, ..ON },
                 look: &look,

@@ -9,7 +9,7 @@
 //! | enough standbys count | `sync_standbys` of them |
 //! | fewer count, `sync=on` | all that count; nobody if none does |
 //! | fewer count, `sync=strict` | `sync_standbys` of those and the ones named so far |
-//! | at a promotion | as many of the voters in the claim as it needs; under `strict` never fewer than `sync_standbys` |
+//! | at a promotion | as many of the voters in the record as it needs; under `strict` never fewer than `sync_standbys` |
 //! | at a promotion without a record | `sync_standbys` of the voters, or under `sync=on` all if they are fewer |
 //!
 //! A setting may have fewer names than it waits for. Commits then wait until a monitor has found another standby to count.
@@ -36,10 +36,11 @@ use serde::{Deserialize, Serialize};
 use super::checks::complaint_of_name;
 use super::guards::needed;
 use crate::parameters::Parameters;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::types::{
-    Claim, Failure, Lsn, NodeName, Nodes, Position, Rank, Reach, Recorded, StandbyNames, SyncMethod, SyncMode, Vote,
+    Failure, Lsn, NodeName, Nodes, Position, Rank, Reach, Recorded, StandbyNames, SyncMethod, SyncMode, SyncRecord,
+    Vote,
 };
 
 /// What the administrator has asked for.
@@ -127,13 +128,13 @@ pub fn trusted(ours: Position, votes: &[(NodeName, Vote)]) -> Nodes {
 /// The setting under which a candidate may begin to take writes, naming only [`trusted`] nodes; `None` if the agent has
 /// no say in it. A record binds even under `sync=off`, until a primary has removed it.
 pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, trusted: &Nodes) -> Option<StandbyNames> {
-    let alone = wish.map(|_| Claim::alone(candidate));
-    let claim = known.recorded.claim().or(alone.as_ref())?;
-    let (needed, method) = (needed(candidate, claim), wish.map_or(SyncMethod::Any, |wish| wish.method));
+    let alone = wish.map(|_| SyncRecord::alone(candidate));
+    let sync_record = known.recorded.sync_record().or(alone.as_ref())?;
+    let (needed, method) = (needed(candidate, sync_record), wish.map_or(SyncMethod::Any, |wish| wish.method));
     let may_name = |node: &&NodeName| match needed {
         _ if *node == candidate => false,
         0 => known.ranks.get(node) != Some(&Rank::Excluded) && complaint_of_name(node, &known.nodes).is_none(),
-        _ => claim.nodes.contains(node),
+        _ => sync_record.nodes.contains(node),
     };
     let names = in_order(trusted.iter().filter(may_name), method, &known.ranks);
     let least = match wish {
@@ -177,9 +178,15 @@ pub enum Gate {
 }
 
 /// Decides for a candidate at `ours`, by the votes of the others. Where its `oldest` WAL begins is asked only if needed.
-pub fn gate(claim: &Claim, ours: Position, votes: &[(NodeName, Vote)], oldest: impl FnOnce() -> Option<Lsn>) -> Gate {
+pub fn gate(
+    sync_record: &SyncRecord,
+    ours: Position,
+    votes: &[(NodeName, Vote)],
+    oldest: impl FnOnce() -> Option<Lsn>,
+) -> Gate {
     let known = votes.iter().filter_map(|(node, vote)| Some((node, vote.reach()?)));
-    let needed = (claim.copies - 1).saturating_sub(known.clone().filter(|(_, reach)| reach.position >= ours).count());
+    let needed =
+        (sync_record.copies - 1).saturating_sub(known.clone().filter(|(_, reach)| reach.position >= ours).count());
     if needed == 0 {
         return Gate::Open;
     }
@@ -212,8 +219,8 @@ pub struct Known {
 
 impl Known {
     /// From all that is on record.
-    pub fn of(durable: &Durable) -> Self {
-        Known { recorded: durable.claim.clone(), nodes: durable.nodes.clone(), ranks: durable.ranks.clone() }
+    pub fn of(records: &Records) -> Self {
+        Known { recorded: records.sync_record.clone(), nodes: records.nodes.clone(), ranks: records.ranks.clone() }
     }
 }
 
@@ -238,8 +245,8 @@ pub(super) mod tests {
         StandbyNames::new(SyncMethod::Any, count, nodes(letters))
     }
 
-    pub(in crate::policy) fn claim(copies: usize, letters: &str) -> Claim {
-        Claim { copies, nodes: nodes(letters) }
+    pub(in crate::policy) fn sync_record(copies: usize, letters: &str) -> SyncRecord {
+        SyncRecord { copies, nodes: nodes(letters) }
     }
 
     #[test]
@@ -261,19 +268,19 @@ pub(super) mod tests {
 
     #[test]
     fn a_candidate_begins_with_what_the_claim_needs() {
-        for (claim, strict, trusted, expected) in [
-            (claim(2, "abq"), None, "abc", any(1, "ab")),
-            (claim(2, "abq"), None, "b", any(1, "b")),
-            (claim(2, "aq"), None, "", any(1, "")),
-            (claim(2, "ab"), None, "ab", any(2, "ab")),
-            (claim(1, "q"), None, "ab", any(0, "")),
-            (claim(1, "a"), None, "ab", any(1, "a")),
-            (claim(1, "q"), Some(1), "ab", any(1, "ab")),
-            (claim(2, "bq"), Some(2), "ab", any(2, "b")),
+        for (sync_record, strict, trusted, expected) in [
+            (sync_record(2, "abq"), None, "abc", any(1, "ab")),
+            (sync_record(2, "abq"), None, "b", any(1, "b")),
+            (sync_record(2, "aq"), None, "", any(1, "")),
+            (sync_record(2, "ab"), None, "ab", any(2, "ab")),
+            (sync_record(1, "q"), None, "ab", any(0, "")),
+            (sync_record(1, "a"), None, "ab", any(1, "a")),
+            (sync_record(1, "q"), Some(1), "ab", any(1, "ab")),
+            (sync_record(2, "bq"), Some(2), "ab", any(2, "b")),
         ] {
             let wish = Wish { is_strict: strict.is_some(), standbys: strict.unwrap_or(1), ..ON };
-            let known = Known { recorded: Recorded::Claim(SystemId(1), claim.clone()), ..Known::default() };
-            assert_eq!(at_promotion(&node("q"), &known, Some(&wish), &nodes(trusted)), Some(expected), "{claim}");
+            let known = Known { recorded: Recorded::Present(SystemId(1), sync_record.clone()), ..Known::default() };
+            assert_eq!(at_promotion(&node("q"), &known, Some(&wish), &nodes(trusted)), Some(expected), "{sync_record}");
         }
         assert_eq!(at_promotion(&node("q"), &Known::default(), None, &nodes("a")), None);
     }
@@ -316,7 +323,10 @@ pub(super) mod tests {
             (2, at(2, 4), at(2, 5), Gate::Awaits(1, nodes("b"))),
             (2, at(1, 5), Vote::Void, Gate::Unattainable),
         ] {
-            assert_eq!(gate(&claim(copies, "abq"), ours, &[(node("a"), a), (node("b"), b)], || Some(Lsn(5))), expected);
+            assert_eq!(
+                gate(&sync_record(copies, "abq"), ours, &[(node("a"), a), (node("b"), b)], || Some(Lsn(5))),
+                expected
+            );
         }
     }
 
@@ -338,11 +348,12 @@ pub(super) mod tests {
     #[test]
     fn a_standby_that_is_promoted_by_hand_acknowledges_nothing_alone() {
         let known = |recorded| Known { recorded, nodes: nodes("abq"), ..Known::default() };
-        let on_record = |claim| known(Recorded::Claim(SystemId(1), claim));
-        let setting = |known: Known| while_standby(at_promotion(&node("q"), &known, Some(&ON), &claim(2, "ab").nodes));
+        let on_record = |sync_record| known(Recorded::Present(SystemId(1), sync_record));
+        let setting =
+            |known: Known| while_standby(at_promotion(&node("q"), &known, Some(&ON), &sync_record(2, "ab").nodes));
         assert_eq!(setting(known(Recorded::Absent)), any(1, "ab"));
-        assert_eq!(setting(on_record(claim(1, "q"))), WAITS_FOR_EVER);
-        assert_eq!(setting(on_record(claim(2, "abq"))), any(1, "ab"));
+        assert_eq!(setting(on_record(sync_record(1, "q"))), WAITS_FOR_EVER);
+        assert_eq!(setting(on_record(sync_record(2, "abq"))), any(1, "ab"));
     }
 
     #[test]

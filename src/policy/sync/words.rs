@@ -16,7 +16,7 @@ use super::standbys::{Out, Standings, are_too_few};
 use super::target::Wish;
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::{Activity, InstanceState, Remark};
-use crate::types::{Claim, NodeName, Nodes, Role, StandbyNames, listed};
+use crate::types::{NodeName, Nodes, Role, StandbyNames, SyncRecord, listed};
 
 /// Where a primary stands after its steps.
 #[derive(Clone, Debug)]
@@ -27,8 +27,8 @@ pub struct Outcome {
     pub wish: Wish,
     /// Its setting, if that is the agent's.
     pub setting: Option<StandbyNames>,
-    /// The claim on record, if the setting keeps it.
-    pub claim: Option<Claim>,
+    /// The record, if the setting keeps it.
+    pub sync_record: Option<SyncRecord>,
     /// Its standbys.
     pub standings: Standings,
     /// Those that count and are connected.
@@ -95,16 +95,16 @@ impl Outcome {
 
     /// Whether further steps may let these voters cover the record.
     pub fn may_yet_be_covered(&self, voters: &Nodes) -> bool {
-        let is_covered = self.claim.as_ref().is_some_and(|claim| covers(voters, claim));
+        let is_covered = self.sync_record.as_ref().is_some_and(|sync_record| covers(voters, sync_record));
         self.problem.is_some() || !(is_covered || self.connected.is_empty() || self.commits_wait())
     }
 
     fn in_sync(&self) -> usize {
-        self.claim.iter().flat_map(|claim| claim.nodes.intersection(&self.connected)).count()
+        self.sync_record.iter().flat_map(|sync_record| sync_record.nodes.intersection(&self.connected)).count()
     }
 
     fn copies_on_standbys(&self) -> usize {
-        self.claim.as_ref().map_or(0, |claim| claim.copies - 1)
+        self.sync_record.as_ref().map_or(0, |sync_record| sync_record.copies - 1)
     }
 
     /// The named standbys, if commits are held up.
@@ -172,18 +172,18 @@ impl fmt::Display for Cancelled {
 
 #[cfg(test)]
 mod tests {
-    use super::super::target::tests::{ON, any, claim, node};
+    use super::super::target::tests::{ON, any, node, sync_record};
     use super::*;
     use crate::types::Lsn;
 
-    fn outcome(setting: StandbyNames, claim: Claim, a: Option<Out>, b: Option<Out>) -> Outcome {
+    fn outcome(setting: StandbyNames, sync_record: SyncRecord, a: Option<Out>, b: Option<Out>) -> Outcome {
         let standings = [(node("a"), a), (node("b"), b)].into();
         Outcome {
             own: node("p"),
             connected: super::super::standbys::counting(&standings),
             wish: ON,
             setting: Some(setting),
-            claim: Some(claim),
+            sync_record: Some(sync_record),
             standings,
             is_overdue: false,
             cancelled: None,
@@ -194,17 +194,18 @@ mod tests {
     #[test]
     fn the_state_tells_what_is_on_record_and_what_commits_do() {
         let gone = || Some(Out::Missing);
-        let waiting = outcome(any(1, "a"), claim(2, "ap"), gone(), gone());
+        let waiting = outcome(any(1, "a"), sync_record(2, "ap"), gone(), gone());
         let strict = Outcome { wish: Wish { is_strict: true, ..ON }, ..waiting.clone() };
         let cancelled = Outcome { cancelled: Some(Cancelled { count: 3, last: Lsn(9) }), ..strict.clone() };
-        let disconnected = Outcome { connected: Nodes::new(), ..outcome(any(1, "a"), claim(2, "ap"), None, gone()) };
+        let disconnected =
+            Outcome { connected: Nodes::new(), ..outcome(any(1, "a"), sync_record(2, "ap"), None, gone()) };
         for (outcome, words, reason) in [
-            (outcome(any(1, "ab"), claim(2, "abp"), None, None), "2 of 2 in sync", None),
-            (outcome(any(1, "a"), claim(2, "ap"), None, gone()), "1 of 2 in sync", None),
-            (outcome(any(1, "a"), claim(2, "ap"), None, Some(Out::Excluded)), "1 of 1 in sync", None),
-            (outcome(any(1, "ab"), claim(1, "p"), None, None), "not in sync", Some("have yet to confirm")),
+            (outcome(any(1, "ab"), sync_record(2, "abp"), None, None), "2 of 2 in sync", None),
+            (outcome(any(1, "a"), sync_record(2, "ap"), None, gone()), "1 of 2 in sync", None),
+            (outcome(any(1, "a"), sync_record(2, "ap"), None, Some(Out::Excluded)), "1 of 1 in sync", None),
+            (outcome(any(1, "ab"), sync_record(1, "p"), None, None), "not in sync", Some("have yet to confirm")),
             (
-                outcome(any(0, ""), claim(1, "p"), gone(), gone()),
+                outcome(any(0, ""), sync_record(1, "p"), gone(), gone()),
                 "not in sync",
                 Some("by p alone: a (not connected), b"),
             ),

@@ -5,10 +5,10 @@
 //! | `sync=strict` | only standbys whose zone is known to differ from the primary's |
 //! | `sync=on`, and one of those counts | the same |
 //! | `sync=on`, and none does | any standby |
-//! | `sync=on` at a promotion, and the claim has too few of those | any standby, until a monitor has changed the claim |
+//! | `sync=on` at a promotion, and the record has too few of those | any standby, until a monitor has changed the record |
 //!
-//! The claim, its guards and the election know nothing of zones. At rest the primary is the claim's only node in its
-//! zone, so the other zones cover the claim. If one of them is lost instead, the primary still has every commit.
+//! The record, its guards and the election know nothing of zones. At rest the primary is the record's only node in its
+//! zone, so the other zones cover the record. If one of them is lost instead, the primary still has every commit.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::guards::covers;
 use super::target::{Gate, Known, Wish, at_promotion};
-use crate::types::{Claim, NodeName, Nodes, StandbyNames, Vote, excerpt};
+use crate::types::{NodeName, Nodes, StandbyNames, SyncRecord, Vote, excerpt};
 
 /// The zones of the nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,8 +50,8 @@ impl Zones {
     }
 
     /// Whether the other zones have every acknowledged commit, and can elect without the primary's.
-    pub fn protect(&self, primary: &NodeName, claim: Option<&Claim>) -> bool {
-        claim.is_some_and(|claim| covers(&self.apart_from(primary, &claim.nodes), claim))
+    pub fn protect(&self, primary: &NodeName, sync_record: Option<&SyncRecord>) -> bool {
+        sync_record.is_some_and(|sync_record| covers(&self.apart_from(primary, &sync_record.nodes), sync_record))
     }
 
     /// [`at_promotion`] with zones.
@@ -68,15 +68,17 @@ impl Zones {
     }
 
     /// Why the commits may not survive the loss of the primary's zone, if so.
-    pub fn complaint(&self, primary: &NodeName, claim: Option<&Claim>) -> Option<String> {
+    pub fn complaint(&self, primary: &NodeName, sync_record: Option<&SyncRecord>) -> Option<String> {
         let name = excerpt(&self.attribute);
         let cause = match self.of(primary).map(excerpt) {
-            _ if self.protect(primary, claim) => return None,
+            _ if self.protect(primary, sync_record) => return None,
             None => format!("{primary} lacks the permanent node attribute '{name}' that sync_zone names"),
             Some(zone) if self.of.keys().all(|node| !self.are_apart(primary, node)) => {
                 format!("no node has another '{name}' than '{zone}'")
             }
-            Some(zone) if claim.is_some_and(|claim| !self.apart_from(primary, &claim.nodes).is_empty()) => {
+            Some(zone)
+                if sync_record.is_some_and(|sync_record| !self.apart_from(primary, &sync_record.nodes).is_empty()) =>
+            {
                 format!("the record still counts on a standby that may be in zone '{zone}'")
             }
             Some(zone) => format!("no standby outside of zone '{zone}' is in sync"),
@@ -93,7 +95,7 @@ pub fn falls_back(wish: &Wish, counting: &Nodes) -> bool {
 #[cfg(test)]
 mod tests {
     use super::super::target::gate;
-    use super::super::target::tests::{claim, node, nodes};
+    use super::super::target::tests::{node, nodes, sync_record};
     use super::*;
     use crate::types::{Lsn, Position, Timeline};
 
@@ -103,7 +105,10 @@ mod tests {
         let at = |end| Position { timeline: Timeline(1), end: Lsn(end) };
         for (far, expected) in [(Vote::At(at(5).into()), Gate::Awaits(1, nodes("b"))), (Vote::Silent, Gate::Open)] {
             let votes = [(node("a"), Vote::At(at(9).into())), (node("b"), far)];
-            assert_eq!(zones.gate(&node("q"), &votes, |votes| gate(&claim(2, "abq"), at(9), votes, || None)), expected);
+            assert_eq!(
+                zones.gate(&node("q"), &votes, |votes| gate(&sync_record(2, "abq"), at(9), votes, || None)),
+                expected
+            );
         }
     }
 }

@@ -35,7 +35,7 @@ pub struct Relation {
     pub new: String,
     /// The bytes of its main fork.
     pub size: u64,
-    /// The same without the pages of zeros at its end.
+    /// Like `size`, without the pages of zeros at its end.
     pub used: u64,
 }
 

@@ -91,7 +91,7 @@ impl Plan {
         let configuration = old.configuration().map(|directory| successor(&directory, old.major, major));
         let mut paths = vec![(old.data().to_owned(), data.clone())];
         paths.extend(old.configuration().zip(configuration));
-        let moved = |text: &str| String::from_utf8_lossy(&replace_paths(text.as_bytes(), &paths)).into_owned();
+        let moved = |text: &str| String::from_utf8_lossy_owned(replace_paths(text.as_bytes(), &paths));
         let new = Layout {
             major,
             bindir,
@@ -148,7 +148,7 @@ pub fn successor(path: &Path, old: u32, new: u32) -> PathBuf {
     }
 }
 
-/// The same within one directory, and so on one file system.
+/// Like `successor`, within one directory, and so on one file system.
 pub fn sibling(path: &Path, old: u32, new: u32) -> PathBuf {
     path.with_file_name(successor(Path::new(path.file_name().unwrap_or_default()), old, new))
 }

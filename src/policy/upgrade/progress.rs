@@ -20,7 +20,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::overview::pacemaker::{Member, Status};
 use crate::types::{NodeName, Role, Timeline};
 
@@ -99,7 +99,7 @@ impl Phase {
 
 /// What a command finds.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct UpgradeFacts<'a> {
     pub here: &'a NodeName,
     pub unfinished: Option<&'a Unfinished>,
     /// Whether the node of that upgrade is in the cluster, or may still run.
@@ -138,7 +138,7 @@ pub enum Refusal {
     RollingBack,
 }
 
-pub fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
+pub fn next(facts: &UpgradeFacts<'_>, to: u32) -> Result<Step, Refusal> {
     match (facts.unfinished, facts.marker) {
         (Some(upgrade), _) if upgrade.stage == Stage::RollingBack => Err(Refusal::RollingBack),
         (Some(upgrade), _) if upgrade.to != to => Err(Refusal::OtherVersion(upgrade.to)),
@@ -157,7 +157,7 @@ pub fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
     }
 }
 
-pub fn permit_cancel(facts: &Facts<'_>) -> Result<(), Refusal> {
+pub fn permit_cancel(facts: &UpgradeFacts<'_>) -> Result<(), Refusal> {
     match (facts.unfinished, facts.marker) {
         (Some(upgrade), _) if upgrade.stage == Stage::RollingBack => Err(Refusal::RollingBack),
         (Some(upgrade), _) if upgrade.stage == Stage::Committed => Err(Refusal::Committed(upgrade.to)),
@@ -180,9 +180,9 @@ pub fn serving(status: &Status) -> Option<&NodeName> {
 }
 
 /// Whether this stopped node was the last primary. A promotion may have come between the last look and the stop.
-pub fn has_last_commits(durable: &Durable, node: &NodeName, timeline: Timeline) -> bool {
-    let is_on_record = durable.record.as_ref().is_some_and(|record| record.primary == *node);
-    is_on_record && durable.final_positions.iter().all(|(_, position, _)| position.timeline <= timeline)
+pub fn has_last_commits(records: &Records, node: &NodeName, timeline: Timeline) -> bool {
+    let is_on_record = records.record.as_ref().is_some_and(|record| record.primary == *node);
+    is_on_record && records.final_positions.iter().all(|(_, position, _)| position.timeline <= timeline)
 }
 
 #[cfg(test)]
@@ -197,7 +197,8 @@ mod tests {
         let (here, unfinished) = ("srv1".parse().unwrap(), Unfinished::parse(in_cib));
         assert_eq!(unfinished.as_ref().map(ToString::to_string).unwrap_or_default(), in_cib);
         let (is_its_node_present, marker) = (!in_cib.starts_with("srv3"), phase.map(|phase| (phase, 17)));
-        let facts = Facts { here: &here, unfinished: unfinished.as_ref(), is_its_node_present, is_held: true, marker };
+        let facts =
+            UpgradeFacts { here: &here, unfinished: unfinished.as_ref(), is_its_node_present, is_held: true, marker };
         (next(&facts, 17), permit_cancel(&facts))
     }
 
@@ -233,10 +234,10 @@ mod tests {
     #[test]
     fn only_the_last_primary_is_upgraded() {
         let [srv1, srv2] = ["srv1", "srv2"].map(|name| name.parse::<NodeName>().unwrap());
-        let left_on = |timeline| Durable {
+        let left_on = |timeline| Records {
             record: "7 srv1 1@0/0 2@0/5000148".parse().ok(),
             final_positions: vec![(srv2.clone(), Position { timeline: Timeline(timeline), end: Lsn(9) }, None)],
-            ..Durable::default()
+            ..Records::default()
         };
         assert!(has_last_commits(&left_on(2), &srv1, Timeline(2)));
         assert!(!has_last_commits(&left_on(3), &srv1, Timeline(2)));
@@ -249,7 +250,7 @@ mod tests {
             assert_eq!(verdicts("", Some(phase)), (Err(Refusal::Overtaken), Ok(())));
             let (here, begun) = ("srv1".parse().unwrap(), Unfinished::parse("srv1 17 begun"));
             let (unfinished, marker) = (begun.as_ref(), Some((phase, 17)));
-            let enabled = Facts { here: &here, unfinished, is_its_node_present: true, is_held: false, marker };
+            let enabled = UpgradeFacts { here: &here, unfinished, is_its_node_present: true, is_held: false, marker };
             assert_eq!(next(&enabled, 17), Err(Refusal::Overtaken));
         }
     }

@@ -33,7 +33,8 @@ pub struct WayBack {
     /// The texts of the old database's record, of its primary's final position, and of its synchronous commits.
     pub record: String,
     pub final_position: Option<String>,
-    pub claim: Option<String>,
+    #[serde(rename = "claim")]
+    pub sync_record: Option<String>,
     /// The new version has got unlogged tables to keep. So it may take writes on its first timeline, without a promotion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_unlogged: bool,
@@ -52,7 +53,7 @@ pub enum NewData {
 }
 
 #[derive(Clone, Debug)]
-pub struct Facts<'a> {
+pub struct RollbackFacts<'a> {
     pub here: &'a NodeName,
     /// Whether Pacemaker has been let start the new version.
     pub was_released: bool,
@@ -75,7 +76,7 @@ pub struct Facts<'a> {
     pub others_with_old_data: Vec<&'a NodeName>,
 }
 
-impl Facts<'_> {
+impl RollbackFacts<'_> {
     fn may_have_had_primary(&self) -> bool {
         self.timeline > Timeline(1) || self.has_unlogged
     }
@@ -121,7 +122,7 @@ pub fn is_empty(member: &Member) -> bool {
         && member.instance_state().is_some_and(|state| state.may_have_no_server() && !state.is_about_a_rewind())
 }
 
-pub fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+pub fn judge(facts: &RollbackFacts<'_>) -> Result<Loss, Refusal> {
     let loss = loss(facts)?;
     // Any other node would refer to this one.
     let is_only_judge =
@@ -134,8 +135,8 @@ pub fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     }
 }
 
-/// The same without regard to the old data.
-pub fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+/// Like `judge`, without regard to the old data.
+pub fn loss(facts: &RollbackFacts<'_>) -> Result<Loss, Refusal> {
     if !facts.was_released {
         return Ok(Loss::Nothing);
     }
@@ -164,9 +165,9 @@ mod tests {
     use crate::policy::overview::sample::{changed, node};
 
     /// On srv3, which has the whole old data, after srv1 was promoted.
-    fn verdict(change: impl for<'a> FnOnce(&mut Facts<'a>, [&'a NodeName; 3])) -> Result<Loss, Refusal> {
+    fn verdict(change: impl for<'a> FnOnce(&mut RollbackFacts<'a>, [&'a NodeName; 3])) -> Result<Loss, Refusal> {
         let nodes = ["srv1", "srv2", "srv3"].map(node);
-        let mut facts = Facts {
+        let mut facts = RollbackFacts {
             here: &nodes[2],
             was_released: true,
             last_primary: &nodes[0],

@@ -127,7 +127,7 @@ pub fn failure(output: &str) -> Option<String> {
     last_error(&messages(output))
 }
 
-/// The same for the log of a server that may have had clients.
+/// Like `failure`, for the log of a server that may have had clients.
 pub fn failure_of_server(log: &str) -> Option<String> {
     last_error(&of_server(log))
 }

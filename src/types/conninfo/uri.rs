@@ -143,7 +143,7 @@ pub fn percent_decoded(text: &str) -> Result<String, ConninfoError> {
         bytes.push(byte.ok_or(ConninfoError::Percent)?);
         bytes.extend(&part.as_bytes()[2..]);
     }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 pub(super) fn percent_encoded(value: &str) -> String {

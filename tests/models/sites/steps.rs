@@ -1,8 +1,8 @@
 //! What can happen next at one site, and the properties that each step must keep.
 
-use pgbaton::internals::policy::election::durable::Durable;
 use pgbaton::internals::policy::election::origin::next_timeline;
-use pgbaton::internals::policy::site::activation::{self, Facts, Plan, Token};
+use pgbaton::internals::policy::election::records::Records;
+use pgbaton::internals::policy::site::activation::{self, ActivationFacts, Plan, Token};
 use pgbaton::internals::policy::site::adoption::{Identity, Refusal, Step, end_of_gap, is_second_writer, judge};
 use pgbaton::internals::types::{Lsn, NodeName, Position, Role, Timeline, Vote};
 
@@ -67,13 +67,13 @@ fn require(holds: bool, otherwise: Broken) -> Result<(), Broken> {
 fn elect(site: &Site) -> Option<usize> {
     let best = site.best().filter(|best| site.nodes[*best].log.timeline() <= site.highest().max(site.reserved))?;
     let names: [NodeName; 2] = ["node", "second"].map(|name| name.parse().unwrap());
-    let (mut votes, mut records) = (Vec::new(), Durable { record: Some(site.last_primary()), ..Durable::default() });
+    let (mut votes, mut records) = (Vec::new(), Records { record: Some(site.last_primary()), ..Records::default() });
     for (name, node) in names.iter().zip(site.nodes) {
         if node.is_up {
             votes.push((name.clone(), Vote::At(node.log.position().into())));
         }
         if node.is_disqualified {
-            records.lacks.insert(name.clone(), count::disqualification());
+            records.disqualifications.insert(name.clone(), count::disqualification());
         }
     }
     count::elects(&names[best], votes, &records, SYSTEM).then_some(best)
@@ -257,7 +257,7 @@ impl Turn<'_> {
         here.with_known(|known| {
             for (name, token, is_lost) in commands.into_iter().filter(|it| it.2 || there.has_ticket == there.writes) {
                 for other in [answer, None] {
-                    let facts = Facts { token, is_lost, known, best: identity, history, is_complete, other };
+                    let facts = ActivationFacts { token, is_lost, known, best: identity, history, is_complete, other };
                     match self.plan(&facts) {
                         Ok(plan) => self.activate(name, &plan, best, is_lost),
                         Err(_) if !is_lost || other.is_some_and(|other| is_second_writer(&known, &other)) => {}
@@ -268,17 +268,17 @@ impl Turn<'_> {
         });
     }
 
-    fn plan(&self, facts: &Facts<'_>) -> Result<Plan, activation::Refusal> {
+    fn plan(&self, facts: &ActivationFacts<'_>) -> Result<Plan, activation::Refusal> {
         use activation::Refusal::{Behind, HasMore, NeedsToken, Silent, Stale};
         match (activation::plan(facts), self.flaw) {
             (Err(Silent), Some(Flaw::TrustsSilence)) if facts.token.is_some() => {
-                activation::plan(&Facts { is_lost: true, ..*facts })
+                activation::plan(&ActivationFacts { is_lost: true, ..*facts })
             }
             (Err(Stale(..)), Some(Flaw::TrustsStaleToken))
             | (Err(Behind(..)), Some(Flaw::TrustsUnreceivedToken))
             | (Err(NeedsToken), Some(Flaw::NeedsNoToken))
             | (Err(HasMore(..)), Some(Flaw::ResumesWithLess)) => {
-                activation::plan(&Facts { is_lost: true, token: None, ..*facts })
+                activation::plan(&ActivationFacts { is_lost: true, token: None, ..*facts })
             }
             (verdict, _) => verdict,
         }

@@ -7,7 +7,7 @@
 use crate::flaws::{Flaw, LOST};
 use crate::real::{Ledger, Real, reports};
 use crate::search::{Memo, Model, Shape, explore, prove};
-use crate::values::{A, Claim, Node, Record, Set};
+use crate::values::{A, Node, Record, Set, SyncRecord};
 
 const MOST: usize = 3;
 
@@ -32,7 +32,7 @@ pub(crate) enum Trust {
 struct Configuration {
     /// `admin_epoch`, which every write of the record raises, and `epoch`, which every write does.
     version: (usize, usize),
-    claim: Claim,
+    sync_record: SyncRecord,
     ledger: Ledger,
 }
 
@@ -80,7 +80,7 @@ pub(crate) enum Event {
     Acknowledged(Set),
     CatchesUp(Node),
     Recorded {
-        claim: Claim,
+        sync_record: SyncRecord,
         on: Set,
     },
     Disqualified(Node),
@@ -99,13 +99,13 @@ pub(crate) struct Copies {
     quorum: Quorum,
     trust: Trust,
     flaw: Option<Flaw>,
-    claims: Vec<Claim>,
+    claims: Vec<SyncRecord>,
     may_write: Memo<(Set, Set), bool>,
 }
 
 impl Copies {
     pub(crate) fn new(size: usize, quorum: Quorum, trust: Trust, flaw: Option<Flaw>) -> Copies {
-        let claims = Claim::all(Set::all(size)).filter(|it| it.copies > 1 || it.nodes.len() == 1).collect();
+        let claims = SyncRecord::all(Set::all(size)).filter(|it| it.copies > 1 || it.nodes.len() == 1).collect();
         Copies { real: Real::new(size), quorum, trust, flaw, claims, may_write: Memo::default() }
     }
 
@@ -155,7 +155,7 @@ impl Copies {
     fn serve(&self, primary: Node, state: &State, moves: &mut Moves) {
         moves.push((Event::ServerDies, State { primary: None, ..*state }));
         let sets = state.started.without(primary).subsets().map(|standbys| standbys.with(primary));
-        for holders in sets.filter(|holders| state.copies[primary.0].claim.is_true(*holders)) {
+        for holders in sets.filter(|holders| state.copies[primary.0].sync_record.is_true(*holders)) {
             moves.push((Event::Acknowledged(holders), State { holders, ..*state }));
         }
         for node in state.started.minus(state.holders).nodes() {
@@ -168,9 +168,11 @@ impl Copies {
         let copy = state.copies[primary.0];
         let version = (copy.version.0 + usize::from(self.flaw != Some(Flaw::AdminEpochNotRaised)), copy.version.1);
         for on in state.up.subsets().filter(|on| on.has(primary) && self.may_write(*on, state.up.minus(*on))) {
-            for &claim in self.claims.iter().filter(|it| it.nodes.has(primary) && it.is_true(state.holders)) {
-                moves
-                    .push((Event::Recorded { claim, on }, state.written(on, Configuration { claim, version, ..copy })));
+            for &sync_record in self.claims.iter().filter(|it| it.nodes.has(primary) && it.is_true(state.holders)) {
+                moves.push((
+                    Event::Recorded { sync_record, on },
+                    state.written(on, Configuration { sync_record, version, ..copy }),
+                ));
             }
         }
     }
@@ -212,7 +214,7 @@ impl Copies {
         let copy = state.newest(state.up);
         for voters in state.started.subsets() {
             let elects = |node: &Node| {
-                self.real.elects(*node, reports(voters, state.holders), Record::Of(copy.claim), copy.ledger)
+                self.real.elects(*node, reports(voters, state.holders), Record::Of(copy.sync_record), copy.ledger)
             };
             for node in voters.nodes().filter(elects) {
                 let mut promoted = State { primary: Some(node), ..*state };
@@ -232,8 +234,11 @@ impl Model for Copies {
 
     fn start(&self) -> State {
         let (all, last) = (self.real.all, (self.trust == Trust::UnlessInDoubt).then_some(A));
-        let copy =
-            Configuration { version: (0, 0), claim: Claim::alone(A), ledger: Ledger { last, ..Ledger::default() } };
+        let copy = Configuration {
+            version: (0, 0),
+            sync_record: SyncRecord::alone(A),
+            ledger: Ledger { last, ..Ledger::default() },
+        };
         State { up: all, started: all, primary: Some(A), holders: all, copies: [copy; MOST] }
     }
 
@@ -263,10 +268,10 @@ impl Model for Copies {
         let mut shape = Shape::default().set(state.up).set(state.started).node(state.primary).set(state.holders);
         let (mut left, mut newer) = (self.real.all, state.newest(self.real.all).version);
         while left != Set::EMPTY {
-            let copy @ Configuration { version, claim, ledger } = state.newest(left);
+            let copy @ Configuration { version, sync_record, ledger } = state.newest(left);
             let nodes = left.nodes().filter(|node| state.copies[node.0] == copy).collect();
             let lead = if newer.0 > version.0 { 2 } else { usize::from(newer.1 > version.1) };
-            shape = shape.set(nodes).number(3, lead).record(Record::Of(claim));
+            shape = shape.set(nodes).number(3, lead).record(Record::Of(sync_record));
             shape = shape.node(ledger.last).set(ledger.disqualified);
             (left, newer) = (left.minus(nodes), version);
         }
@@ -287,7 +292,11 @@ pub(crate) const THREE_WITH_DEVICE: (usize, Quorum, Trust) = (3, Quorum::Device,
 fn no_election_by_an_old_copy_loses_a_commit() {
     for (size, quorum, trust) in [TWO_WITH_DEVICE, THREE, THREE_WITH_DEVICE] {
         let states = prove(&format!("copies, {size} nodes, {quorum:?}"), &Copies::new(size, quorum, trust, None));
-        assert!(states.iter().any(|state| state.up == Set::EMPTY && state.copies[0].claim != state.copies[1].claim));
+        assert!(
+            states
+                .iter()
+                .any(|state| state.up == Set::EMPTY && state.copies[0].sync_record != state.copies[1].sync_record)
+        );
     }
 }
 

@@ -4,10 +4,10 @@ use crate::copies::{Copies, THREE, THREE_WITH_DEVICE, TWO_WITH_DEVICE};
 use crate::guards::Guards;
 use crate::logs::Logs;
 use crate::search::{Model, explore};
-use crate::values::{Claim, Set};
+use crate::values::{Set, SyncRecord};
 
 pub(crate) const LOST: &str = "the primary lacks an acknowledged commit";
-pub(crate) const FALSE_CLAIM: &str = "an acknowledged commit has fewer copies than the record claims";
+pub(crate) const FALSE_RECORD: &str = "an acknowledged commit has fewer copies than the record claims";
 
 /// A rule that is not obeyed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,15 +66,15 @@ fn assert_caught(flaw: Flaw, model: &impl Model, expected: (&str, usize)) {
 #[test]
 fn every_guard_is_needed() {
     for (flaw, expected) in [
-        (Flaw::WidenedBeforeRecord, (FALSE_CLAIM, 4)),
-        (Flaw::LoweredBeforeRecord, (FALSE_CLAIM, 6)),
-        (Flaw::RecordBeforeSetting, (FALSE_CLAIM, 3)),
-        (Flaw::BarrierNotAwaited, (FALSE_CLAIM, 5)),
-        (Flaw::BarrierBeforeSetting, (FALSE_CLAIM, 5)),
-        (Flaw::BarrierBeforeSettling, (FALSE_CLAIM, 5)),
-        (Flaw::SessionBelieved, (FALSE_CLAIM, 4)),
-        (Flaw::MixtureIgnored, (FALSE_CLAIM, 4)),
-        (Flaw::PromotedWithItsFile, (FALSE_CLAIM, 3)),
+        (Flaw::WidenedBeforeRecord, (FALSE_RECORD, 4)),
+        (Flaw::LoweredBeforeRecord, (FALSE_RECORD, 6)),
+        (Flaw::RecordBeforeSetting, (FALSE_RECORD, 3)),
+        (Flaw::BarrierNotAwaited, (FALSE_RECORD, 5)),
+        (Flaw::BarrierBeforeSetting, (FALSE_RECORD, 5)),
+        (Flaw::BarrierBeforeSettling, (FALSE_RECORD, 5)),
+        (Flaw::SessionBelieved, (FALSE_RECORD, 4)),
+        (Flaw::MixtureIgnored, (FALSE_RECORD, 4)),
+        (Flaw::PromotedWithItsFile, (FALSE_RECORD, 3)),
         (Flaw::OneVoteLess, (LOST, 3)),
     ] {
         assert_caught(flaw, &Guards::new(3, Some(flaw)), expected);
@@ -91,7 +91,7 @@ fn every_rule_about_positions_is_needed() {
         (Flaw::DivergedNodeNamed, 6),
         (Flaw::NoFencing, 4),
     ] {
-        assert_caught(flaw, &Logs::new(3, Claim { copies: 2, nodes: Set::all(3) }, Some(flaw)), (LOST, events));
+        assert_caught(flaw, &Logs::new(3, SyncRecord { copies: 2, nodes: Set::all(3) }, Some(flaw)), (LOST, events));
     }
 }
 

@@ -8,16 +8,16 @@ use std::rc::Rc;
 use crate::flaws::Flaw;
 use crate::real::{Others, Real, Step};
 use crate::search::{Memo, Model, Shape, prove};
-use crate::values::{Claim, MOST, Node, Record, Set, Setting};
+use crate::values::{MOST, Node, Record, Set, Setting, SyncRecord};
 use crate::world::{Cluster, Event, Moves, World};
 
-/// The primary, its setting, the claim, and the nodes that have confirmed.
-type Premises = (Node, Option<Setting>, Claim, Option<Set>);
+/// The primary, its setting, the record, and the nodes that have confirmed.
+type Premises = (Node, Option<Setting>, SyncRecord, Option<Set>);
 
 pub(crate) struct Guards {
     cluster: Cluster,
-    settings: Memo<(Node, Claim), Rc<[Setting]>>,
-    claims: Memo<Premises, Rc<[Claim]>>,
+    settings: Memo<(Node, SyncRecord), Rc<[Setting]>>,
+    claims: Memo<Premises, Rc<[SyncRecord]>>,
 }
 
 impl Guards {
@@ -29,27 +29,27 @@ impl Guards {
         self.cluster.flaw == Some(flaw)
     }
 
-    fn set(&self, primary: Node, claim: Claim, world: &World, moves: &mut Moves) {
+    fn set(&self, primary: Node, sync_record: SyncRecord, world: &World, moves: &mut Moves) {
         let real = &self.cluster.real;
         let allows = |setting: &Setting| match self.has(Flaw::MixtureIgnored) {
-            true => setting.quorums().all(|standbys| claim.is_true(standbys.with(primary))),
-            false => real.may_set(primary, *setting, self.claim_for(*setting, claim)),
+            true => setting.quorums().all(|standbys| sync_record.is_true(standbys.with(primary))),
+            false => real.may_set(primary, *setting, self.sync_record_for(*setting, sync_record)),
         };
         let allowed = || Setting::all(real.all.without(primary)).filter(allows).collect();
         let confirmed = world.confirmed.filter(|_| self.has(Flaw::BarrierBeforeSetting));
-        for &setting in self.settings.get((primary, claim), allowed).iter() {
+        for &setting in self.settings.get((primary, sync_record), allowed).iter() {
             moves.push((Event::Agent(Step::Set(setting)), World { confirmed, ..world.after_reload(Some(setting)) }));
         }
     }
 
-    /// The claim that a setting is checked against. A flawed agent takes the one that it means to write afterwards.
-    fn claim_for(&self, setting: Setting, claim: Claim) -> Claim {
+    /// The record that a setting is checked against. A flawed agent takes the one that it means to write afterwards.
+    fn sync_record_for(&self, setting: Setting, sync_record: SyncRecord) -> SyncRecord {
         if self.has(Flaw::WidenedBeforeRecord) {
-            Claim { nodes: claim.nodes.union(setting.names), ..claim }
+            SyncRecord { nodes: sync_record.nodes.union(setting.names), ..sync_record }
         } else if self.has(Flaw::LoweredBeforeRecord) {
-            Claim { copies: claim.copies.min(setting.count + 1), ..claim }
+            SyncRecord { copies: sync_record.copies.min(setting.count + 1), ..sync_record }
         } else {
-            claim
+            sync_record
         }
     }
 
@@ -60,13 +60,13 @@ impl Guards {
         }
     }
 
-    fn record(&self, primary: Node, old: Claim, world: &World, moves: &mut Moves) {
+    fn record(&self, primary: Node, old: SyncRecord, world: &World, moves: &mut Moves) {
         let real = &self.cluster.real;
         let setting = world.setting.filter(|_| !self.has(Flaw::RecordBeforeSetting));
         let confirmed = world.confirmed.filter(|_| world.lingering.is_none() || self.has(Flaw::SessionBelieved));
         let allowed = || {
             let allows = real.may_record(primary, setting, old, confirmed);
-            Claim::all(real.all).filter(|new| allows(*new)).collect()
+            SyncRecord::all(real.all).filter(|new| allows(*new)).collect()
         };
         for &new in self.claims.get((primary, setting, old, confirmed), allowed).iter() {
             moves.push((Event::Agent(Step::Record(new)), World { record: Record::Of(new), ..*world }));
@@ -84,10 +84,10 @@ impl Model for Guards {
 
     fn moves(&self, world: &World, moves: &mut Moves) {
         self.cluster.moves(world, moves);
-        if let Some((primary, claim)) = world.primary.zip(world.record.claim()) {
-            self.set(primary, claim, world, moves);
+        if let Some((primary, sync_record)) = world.primary.zip(world.record.sync_record()) {
+            self.set(primary, sync_record, world, moves);
             self.confirm(world, moves);
-            self.record(primary, claim, world, moves);
+            self.record(primary, sync_record, world, moves);
         }
     }
 
@@ -105,7 +105,7 @@ fn no_steps_that_the_guards_allow_lose_a_commit() {
     for size in 2..=MOST {
         let states = prove(&format!("guards, {size} nodes"), &Guards::new(size, None));
         // Guards that allow nothing would be safe too.
-        let strongest = Record::Of(Claim { copies: size, nodes: Set::all(size) });
+        let strongest = Record::Of(SyncRecord { copies: size, nodes: Set::all(size) });
         assert!(states.iter().any(|world| world.record == strongest));
     }
 }
@@ -113,17 +113,19 @@ fn no_steps_that_the_guards_allow_lose_a_commit() {
 #[test]
 fn a_candidate_keeps_the_claim_and_a_strict_wish() {
     for real in (2..=MOST).map(Real::new) {
-        for (node, claim) in real.all.nodes().flat_map(|node| Claim::all(real.all).map(move |claim| (node, claim))) {
+        for (node, sync_record) in
+            real.all.nodes().flat_map(|node| SyncRecord::all(real.all).map(move |sync_record| (node, sync_record)))
+        {
             for wish in real.wishes() {
                 for others @ Others { trusted, excluded } in Others::all(real.all.without(node)) {
-                    let setting = real.at_promotion(node, Record::Of(claim), Some(wish), others).unwrap();
+                    let setting = real.at_promotion(node, Record::Of(sync_record), Some(wish), others).unwrap();
                     let keeps_wish = !wish.is_strict || setting.count >= wish.standbys;
-                    let may_be_named = trusted.minus(excluded.minus(claim.nodes));
+                    let may_be_named = trusted.minus(excluded.minus(sync_record.nodes));
                     assert!(
-                        real.may_set(node, setting, claim)
+                        real.may_set(node, setting, sync_record)
                             && keeps_wish
                             && setting.names.minus(may_be_named) == Set::EMPTY,
-                        "{node:?} begins with {setting:?} for {claim:?}, {wish:?}, {others:?}"
+                        "{node:?} begins with {setting:?} for {sync_record:?}, {wish:?}, {others:?}"
                     );
                 }
             }

@@ -1,9 +1,9 @@
-//! Nodes with their WAL: timelines, divergence, rewinds. The claim stays the same, and the WAL is short.
+//! Nodes with their WAL: timelines, divergence, rewinds. The record stays the same, and the WAL is short.
 
 use crate::flaws::{Flaw, LOST};
 use crate::real::{Ledger, Others, Real, Report};
 use crate::search::{Memo, Model, Shape, prove};
-use crate::values::{A, Claim, MOST, Node, Record, Set, Setting};
+use crate::values::{A, MOST, Node, Record, Set, Setting, SyncRecord};
 
 /// Enough to show every flaw, and for a commit after the last promotion.
 const ENTRIES: usize = 3;
@@ -102,8 +102,8 @@ pub(crate) struct Logs {
 }
 
 impl Logs {
-    pub(crate) fn new(size: usize, claim: Claim, flaw: Option<Flaw>) -> Logs {
-        let (real, record) = (Real::new(size), Record::Of(claim));
+    pub(crate) fn new(size: usize, sync_record: SyncRecord, flaw: Option<Flaw>) -> Logs {
+        let (real, record) = (Real::new(size), Record::Of(sync_record));
         let settings = real.all.nodes().map(|node| first_setting(&real, node, record, real.all)).collect();
         Logs { real, flaw, record, settings, first_names: Memo::default() }
     }
@@ -229,9 +229,9 @@ impl Model for Logs {
 
 #[test]
 fn the_highest_position_of_enough_voters_has_every_commit() {
-    let of_four = [2, 3].map(|copies| (4, Claim { copies, nodes: Set::all(4) }));
-    for (size, claim) in Claim::all(Set::all(3)).map(|claim| (3, claim)).chain(of_four) {
-        let states = prove(&format!("logs, {size} nodes, {claim:?}"), &Logs::new(size, claim, None));
-        assert!(states.iter().any(|state| state.acknowledged.timeline() > PROMOTIONS), "{claim:?}");
+    let of_four = [2, 3].map(|copies| (4, SyncRecord { copies, nodes: Set::all(4) }));
+    for (size, sync_record) in SyncRecord::all(Set::all(3)).map(|sync_record| (3, sync_record)).chain(of_four) {
+        let states = prove(&format!("logs, {size} nodes, {sync_record:?}"), &Logs::new(size, sync_record, None));
+        assert!(states.iter().any(|state| state.acknowledged.timeline() > PROMOTIONS), "{sync_record:?}");
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pgbaton::internals::policy::election::candidacy::{self, OnRecord, doubts_on_return};
-use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::records::Records;
 use pgbaton::internals::policy::sync::guards::{self, Membership, obstacle};
 use pgbaton::internals::policy::sync::next;
 use pgbaton::internals::policy::sync::target::{self, Known};
@@ -14,7 +14,7 @@ use pgbaton::internals::types::{
 
 use crate::count;
 use crate::search::Memo;
-use crate::values::{Claim, Node, Record, Set, Setting, counts};
+use crate::values::{Node, Record, Set, Setting, SyncRecord, counts};
 
 /// `sync` and `sync_standbys`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -68,7 +68,7 @@ pub(crate) struct View {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Set(Setting),
-    Record(Claim),
+    Record(SyncRecord),
     Retract,
     Confirm,
     Done,
@@ -119,21 +119,21 @@ impl Real {
         self.wishes().flat_map(of).collect()
     }
 
-    pub(crate) fn may_set(&self, primary: Node, setting: Setting, claim: Claim) -> bool {
-        guards::may_set(&self.names[primary.0], &self.setting(setting), &self.claim(claim))
+    pub(crate) fn may_set(&self, primary: Node, setting: Setting, sync_record: SyncRecord) -> bool {
+        guards::may_set(&self.names[primary.0], &self.setting(setting), &self.sync_record(sync_record))
     }
 
-    /// Whether a claim may replace `old`.
+    /// Whether a record may replace `old`.
     pub(crate) fn may_record(
         &self,
         primary: Node,
         in_effect: Option<Setting>,
-        old: Claim,
+        old: SyncRecord,
         confirmed: Option<Set>,
-    ) -> impl Fn(Claim) -> bool {
-        let (setting, old) = (in_effect.map(|setting| self.setting(setting)), self.claim(old));
+    ) -> impl Fn(SyncRecord) -> bool {
+        let (setting, old) = (in_effect.map(|setting| self.setting(setting)), self.sync_record(old));
         let (own, confirmed) = (&self.names[primary.0], confirmed.map(|nodes| self.nodes(nodes)));
-        move |new| guards::may_record(own, setting.as_ref().as_slice(), (&old, &self.claim(new)), confirmed)
+        move |new| guards::may_record(own, setting.as_ref().as_slice(), (&old, &self.sync_record(new)), confirmed)
     }
 
     pub(crate) fn target(&self, circumstances: Circumstances, present: Option<Setting>) -> Setting {
@@ -150,7 +150,7 @@ impl Real {
 
     pub(crate) fn next(&self, view: View, target: Setting) -> Step {
         self.steps.get((view, target), || {
-            let step = next::next(next::Facts {
+            let step = next::next(next::StepFacts {
                 own: &self.names[view.primary.0],
                 setting: view.setting.map(|setting| self.setting(setting)).as_ref(),
                 recorded: &self.recorded(view.record),
@@ -159,7 +159,9 @@ impl Real {
             });
             match step {
                 next::Step::Set(setting) => Step::Set(self.small_setting(&setting)),
-                next::Step::Record(it) => Step::Record(Claim { copies: it.copies, nodes: self.small_set(&it.nodes) }),
+                next::Step::Record(it) => {
+                    Step::Record(SyncRecord { copies: it.copies, nodes: self.small_set(&it.nodes) })
+                }
                 next::Step::Retract => Step::Retract,
                 next::Step::Confirm => Step::Confirm,
                 next::Step::Done => Step::Done,
@@ -208,7 +210,7 @@ impl Real {
     }
 
     pub(crate) fn protects(&self, zones: &Zones, primary: Node, record: Record) -> bool {
-        zones.protect(&self.names[primary.0], self.recorded(record).claim())
+        zones.protect(&self.names[primary.0], self.recorded(record).sync_record())
     }
 
     /// The voters that a candidate at this position may name.
@@ -219,7 +221,7 @@ impl Real {
     /// Whether the candidate, which is one of the voters, is promoted.
     pub(crate) fn elects(&self, candidate: Node, reports: Vec<Report>, record: Record, ledger: Ledger) -> bool {
         self.verdicts.get((candidate, reports.clone(), record, ledger), || {
-            let records = Durable { claim: self.recorded(record), ..self.records(ledger) };
+            let records = Records { sync_record: self.recorded(record), ..self.records(ledger) };
             count::elects(&self.names[candidate.0], self.votes(&reports), &records, SystemId(1))
         })
     }
@@ -232,7 +234,7 @@ impl Real {
 
     /// Whether a node that has just come back disqualifies itself.
     pub(crate) fn doubts(&self, node: Node, present: Set, ledger: Ledger) -> bool {
-        let on_record = &OnRecord { has_claim: true, ..self.records(ledger).on_record() };
+        let on_record = &OnRecord { has_sync_record: true, ..self.records(ledger).on_record() };
         let facts = candidacy::DoubtFacts { own: &self.names[node.0], nodes: &self.names, on_record };
         doubts_on_return::<()>(facts, None, || Ok(false), || Ok(self.list(present))).unwrap()
     }
@@ -253,26 +255,27 @@ impl Real {
         StandbyNames::new(SyncMethod::Any, setting.count, self.list(setting.names))
     }
 
-    fn claim(&self, claim: Claim) -> types::Claim {
-        types::Claim { copies: claim.copies, nodes: self.nodes(claim.nodes).clone() }
+    fn sync_record(&self, sync_record: SyncRecord) -> types::SyncRecord {
+        types::SyncRecord { copies: sync_record.copies, nodes: self.nodes(sync_record.nodes).clone() }
     }
 
     fn recorded(&self, record: Record) -> Recorded {
         match record {
             Record::Absent => Recorded::Absent,
             Record::Unreadable => Recorded::Unreadable(String::new()),
-            Record::Of(claim) => Recorded::Claim(SystemId(1), self.claim(claim)),
+            Record::Of(sync_record) => Recorded::Present(SystemId(1), self.sync_record(sync_record)),
         }
     }
 
-    fn records(&self, ledger: Ledger) -> Durable {
-        let lacks = self.list(ledger.disqualified).into_iter().map(|name| (name, count::disqualification())).collect();
+    fn records(&self, ledger: Ledger) -> Records {
+        let disqualifications =
+            self.list(ledger.disqualified).into_iter().map(|name| (name, count::disqualification())).collect();
         let last_primary = |node: Node| types::Record {
             system: SystemId(1),
             primary: self.names[node.0].clone(),
             history: "1@0/0".parse().unwrap(),
         };
-        Durable { lacks, record: ledger.last.map(last_primary), ..Durable::default() }
+        Records { disqualifications, record: ledger.last.map(last_primary), ..Records::default() }
     }
 
     fn small_set<'a>(&self, names: impl IntoIterator<Item = &'a NodeName>) -> Set {

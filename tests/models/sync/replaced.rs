@@ -5,7 +5,7 @@
 
 use pgbaton::internals::policy::sync::guards::follows;
 use pgbaton::internals::policy::sync::rollback::Found;
-use pgbaton::internals::types::{Claim, Nodes, Recorded, SystemId};
+use pgbaton::internals::types::{Nodes, Recorded, SyncRecord, SystemId};
 
 use crate::search::{Model, Shape, explore, prove};
 
@@ -17,17 +17,17 @@ fn nodes(letters: &str) -> Nodes {
     letters.chars().map(|letter| letter.to_string().parse().unwrap()).collect()
 }
 
-fn claim(index: usize) -> Claim {
-    Claim { copies: CLAIMS[index].0, nodes: nodes(CLAIMS[index].1) }
+fn sync_record(index: usize) -> SyncRecord {
+    SyncRecord { copies: CLAIMS[index].0, nodes: nodes(CLAIMS[index].1) }
 }
 
-fn index((_, found): (SystemId, Claim)) -> usize {
-    (0..CLAIMS.len()).find(|index| claim(*index) == found).unwrap()
+fn index((_, found): (SystemId, SyncRecord)) -> usize {
+    (0..CLAIMS.len()).find(|index| sync_record(*index) == found).unwrap()
 }
 
 #[derive(Clone, Copy, Default)]
 struct Configuration {
-    claim: Option<usize>,
+    sync_record: Option<usize>,
     epoch: Option<u32>,
 }
 
@@ -37,7 +37,7 @@ struct State {
     live: Configuration,
     saved: Configuration,
     copy: Configuration,
-    /// The claim that the primary's setting keeps.
+    /// The record that the primary's setting keeps.
     kept: usize,
     /// The record of the last primary names the other site. No claim describes that site's commits.
     is_adopted: bool,
@@ -46,9 +46,16 @@ struct State {
 impl State {
     fn found(&self) -> Found {
         Found {
-            recorded: self.live.claim.map_or(Recorded::Absent, |index| Recorded::Claim(SystemId(1), claim(index))),
+            recorded: self
+                .live
+                .sync_record
+                .map_or(Recorded::Absent, |index| Recorded::Present(SystemId(1), sync_record(index))),
             epoch: self.live.epoch,
-            copy: self.copy.epoch.zip(self.copy.claim).map(|(epoch, index)| (epoch, SystemId(1), claim(index))),
+            copy: self
+                .copy
+                .epoch
+                .zip(self.copy.sync_record)
+                .map(|(epoch, index)| (epoch, SystemId(1), sync_record(index))),
             epochs: Vec::from_iter(self.live.epoch),
             copied_epochs: Vec::from_iter(self.copy.epoch),
             nodes: nodes("abc"),
@@ -56,17 +63,17 @@ impl State {
     }
 
     fn binding(&self) -> Option<usize> {
-        self.found().replacement(self.admin_epoch).map(index).or(self.live.claim)
+        self.found().replacement(self.admin_epoch).map(index).or(self.live.sync_record)
     }
 
     /// The epoch and the copy go first.
     fn removing(self) -> State {
-        let claim = self.live.claim.filter(|_| self.live.epoch.or(self.copy.epoch).is_some());
-        State { live: Configuration { claim, epoch: None }, copy: Configuration::default(), ..self }
+        let sync_record = self.live.sync_record.filter(|_| self.live.epoch.or(self.copy.epoch).is_some());
+        State { live: Configuration { sync_record, epoch: None }, copy: Configuration::default(), ..self }
     }
 
-    fn written(self, claim: usize) -> State {
-        let live = Configuration { claim: Some(claim), epoch: Some(self.admin_epoch) };
+    fn written(self, sync_record: usize) -> State {
+        let live = Configuration { sync_record: Some(sync_record), epoch: Some(self.admin_epoch) };
         State { live, copy: live, ..self }
     }
 }
@@ -105,7 +112,7 @@ impl Model for Replaced {
         let repair = found.replacement(state.admin_epoch).or(found.uncopied(state.admin_epoch));
         moves.extend(repair.map(|record| (Event::Repaired, state.written(index(record)))));
         for kept in 0..CLAIMS.len() - 1 {
-            let live = Configuration { claim: Some(kept), ..state.live };
+            let live = Configuration { sync_record: Some(kept), ..state.live };
             moves.push((Event::Recorded, State { kept, is_adopted: false, ..raised }.written(kept)));
             moves.push((Event::RecordedByEarlierAgent, State { kept, live, ..raised }));
         }
@@ -128,13 +135,13 @@ impl Model for Replaced {
             .number(3, state.admin_epoch as usize)
             .number(2, state.kept)
             .number(1, usize::from(state.is_adopted));
-        [state.live, state.saved, state.copy].iter().fold(shape, |shape, Configuration { claim, epoch }| {
-            shape.number(3, claim.unwrap_or(7)).number(3, epoch.unwrap_or(7) as usize)
+        [state.live, state.saved, state.copy].iter().fold(shape, |shape, Configuration { sync_record, epoch }| {
+            shape.number(3, sync_record.unwrap_or(7)).number(3, epoch.unwrap_or(7) as usize)
         })
     }
 
     fn violation(&self, state: &State) -> Option<&'static str> {
-        let is_true = state.binding().is_some_and(|binding| follows(&claim(state.kept), &claim(binding)));
+        let is_true = state.binding().is_some_and(|binding| follows(&sync_record(state.kept), &sync_record(binding)));
         (!is_true && !state.is_adopted).then_some("an election would rely on a false record, or on none")
     }
 }
@@ -142,7 +149,7 @@ impl Model for Replaced {
 #[test]
 fn a_pushed_or_erased_record_is_restored_exactly() {
     let states = prove("replaced", &Replaced(&[Event::Pushed, Event::Erased]));
-    assert!(states.iter().any(|state| state.live.claim.is_some_and(|live| live != state.kept)));
+    assert!(states.iter().any(|state| state.live.sync_record.is_some_and(|live| live != state.kept)));
     assert!(states.iter().all(|state| state.binding() == Some(state.kept)));
 }
 
@@ -161,7 +168,7 @@ fn without_a_current_copy_all_nodes_must_vote() {
 fn neither_a_restart_nor_an_earlier_agent_is_taken_for_a_replacement() {
     for events in [&[Event::AllNodesRestart], &[Event::RecordedByEarlierAgent]] {
         let states = prove(&format!("replaced, {events:?}"), &Replaced(events));
-        assert!(states.iter().all(|state| state.binding() == state.live.claim));
+        assert!(states.iter().all(|state| state.binding() == state.live.sync_record));
     }
 }
 
@@ -169,7 +176,7 @@ fn neither_a_restart_nor_an_earlier_agent_is_taken_for_a_replacement() {
 fn removing_the_record_after_a_repair_accepts_the_loss() {
     for state in prove("replaced, then removed", &Replaced(&[Event::Pushed, Event::Erased])) {
         let mut state = state.written(state.binding().unwrap());
-        state.live.claim = None;
+        state.live.sync_record = None;
         assert_eq!((state.binding(), state.found().uncopied(state.admin_epoch)), (None, None));
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::real::{Circumstances, Ledger, Real, Step, View, reports};
 use crate::search::{Shape, Shapes};
-use crate::values::{A, Claim, MOST, Record, Set, Setting};
+use crate::values::{A, MOST, Record, Set, Setting, SyncRecord};
 
 /// A write, the setting, a confirmation, and the write that it allows.
 const STEPS: usize = 4;
@@ -38,8 +38,8 @@ impl Run {
         let step = real.next(view, real.target(self.circumstances, view.setting));
         let next = match step {
             Step::Set(setting) => View { setting: Some(setting), confirmed: None, ..view },
-            Step::Record(claim) => View { record: Record::Of(claim), ..view },
-            Step::Retract => View { record: Record::Of(Claim::alone(A)), ..view },
+            Step::Record(sync_record) => View { record: Record::Of(sync_record), ..view },
+            Step::Retract => View { record: Record::Of(SyncRecord::alone(A)), ..view },
             Step::Confirm => View { confirmed: Some(self.acknowledging()?), ..view },
             Step::Done => return None,
         };
@@ -59,22 +59,22 @@ impl Run {
 
     /// Whether a record that was in order claims fewer copies on the way than at both ends.
     fn dips(&self) -> bool {
-        let copies = |view: &View| claim_of(view).copies;
+        let copies = |view: &View| sync_record_of(view).copies;
         let Some((start, first)) = self.steps.first() else { return false };
         let ends = copies(start).min(copies(&self.end));
         *first != Step::Retract && self.steps.iter().any(|(view, _)| copies(view) < ends)
     }
 }
 
-fn claim_of(view: &View) -> Claim {
-    view.record.claim().unwrap_or(Claim::alone(A))
+fn sync_record_of(view: &View) -> SyncRecord {
+    view.record.sync_record().unwrap_or(SyncRecord::alone(A))
 }
 
 /// Every start, up to the names of the standbys.
 fn starts(real: &Real) -> Vec<(View, Circumstances)> {
     let (mut starts, mut seen, all_circumstances) = (Vec::new(), Shapes::default(), real.circumstances(A));
     for setting in Setting::all(real.all.without(A)).map(Some).chain([None]) {
-        for record in Claim::all(real.all).map(Record::Of).chain([Record::Absent, Record::Unreadable]) {
+        for record in SyncRecord::all(real.all).map(Record::Of).chain([Record::Absent, Record::Unreadable]) {
             let shape = Shape::default().node(Some(A)).setting(setting).record(record);
             if !seen.insert(shape) {
                 continue;
@@ -91,24 +91,24 @@ fn starts(real: &Real) -> Vec<(View, Circumstances)> {
 }
 
 fn obeys_guards(real: &Real, view: &View, step: Step) -> bool {
-    let claim = claim_of(view);
+    let sync_record = sync_record_of(view);
     match step {
-        Step::Set(setting) => view.record != Record::Unreadable && real.may_set(A, setting, claim),
-        Step::Record(new) => real.may_record(A, view.setting.or(Some(Setting::NONE)), claim, view.confirmed)(new),
+        Step::Set(setting) => view.record != Record::Unreadable && real.may_set(A, setting, sync_record),
+        Step::Record(new) => real.may_record(A, view.setting.or(Some(Setting::NONE)), sync_record, view.confirmed)(new),
         Step::Retract | Step::Confirm | Step::Done => true,
     }
 }
 
 fn assert_promise_is_kept(run: &Run) {
     let Circumstances { wish, eligible, living } = run.circumstances;
-    let (setting, claim) = (run.end.setting.unwrap(), claim_of(&run.end));
+    let (setting, sync_record) = (run.end.setting.unwrap(), sync_record_of(&run.end));
     assert_eq!(setting.names.minus(eligible), Set::EMPTY, "an excluded node is named: {run:?}");
-    assert!(setting.quorums().all(|standbys| claim.is_true(standbys.with(A))), "the claim is not kept: {run:?}");
+    assert!(setting.quorums().all(|standbys| sync_record.is_true(standbys.with(A))), "the claim is not kept: {run:?}");
     if wish.is_strict && living.len() < wish.standbys {
         assert!(run.acknowledging().is_none() && setting.count == wish.standbys, "commits must wait: {run:?}");
         assert_eq!(living.minus(setting.names), Set::EMPTY, "a living standby is not named: {run:?}");
     } else {
-        let goal = Claim { copies: wish.standbys.min(living.len()) + 1, nodes: living.with(A) };
+        let goal = SyncRecord { copies: wish.standbys.min(living.len()) + 1, nodes: living.with(A) };
         assert!(run.acknowledging().is_some(), "commits hang: {run:?}");
         assert_eq!((run.end.record, setting.count), (Record::Of(goal), goal.copies - 1), "{run:?}");
     }
@@ -141,7 +141,7 @@ fn shape_of(view: &View, step: Step) -> Shape {
     let shape = shape.set(view.confirmed.unwrap_or(Set::EMPTY));
     match step {
         Step::Set(setting) => shape.setting(Some(setting)).record(Record::Absent),
-        Step::Record(claim) => shape.setting(None).record(Record::Of(claim)),
+        Step::Record(sync_record) => shape.setting(None).record(Record::Of(sync_record)),
         Step::Retract | Step::Confirm | Step::Done => shape.setting(None).record(Record::Absent),
     }
 }
@@ -149,13 +149,16 @@ fn shape_of(view: &View, step: Step) -> Shape {
 #[test]
 fn whichever_nodes_vanish_the_rest_elects_if_they_are_fewer_than_the_copies() {
     for real in (2..=MOST).map(Real::new) {
-        for claim in Claim::all(real.all) {
-            for gone in real.all.subsets().filter(|gone| gone.among(claim.nodes).len() < claim.copies) {
+        for sync_record in SyncRecord::all(real.all) {
+            for gone in real.all.subsets().filter(|gone| gone.among(sync_record.nodes).len() < sync_record.copies) {
                 let voters = real.all.minus(gone);
-                for holders in real.all.subsets().filter(|holders| claim.is_true(*holders)) {
+                for holders in real.all.subsets().filter(|holders| sync_record.is_true(*holders)) {
                     let elects =
-                        |node| real.elects(node, reports(voters, holders), Record::Of(claim), Ledger::default());
-                    assert!(voters.among(holders).nodes().any(elects), "{claim:?}, on {holders:?}, without {gone:?}");
+                        |node| real.elects(node, reports(voters, holders), Record::Of(sync_record), Ledger::default());
+                    assert!(
+                        voters.among(holders).nodes().any(elects),
+                        "{sync_record:?}, on {holders:?}, without {gone:?}"
+                    );
                 }
             }
         }

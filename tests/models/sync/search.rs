@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::fmt::{self, Debug};
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-use crate::values::{Claim, MOST, Node, Record, Set, Setting};
+use crate::values::{MOST, Node, Record, Set, Setting, SyncRecord};
 
 /// States, and the events that lead from one to another.
 pub(crate) trait Model {
@@ -108,7 +108,7 @@ impl Shape {
 
     pub(crate) fn record(self, record: Record) -> Shape {
         match record {
-            Record::Of(Claim { copies, nodes }) => self.number(3, copies).set(nodes),
+            Record::Of(SyncRecord { copies, nodes }) => self.number(3, copies).set(nodes),
             Record::Absent => self.number(3, 0).set(Set::EMPTY),
             Record::Unreadable => self.number(3, 7).set(Set::EMPTY),
         }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use crate::real::{Step, View};
 use crate::search::{Memo, Model, Shape, prove};
-use crate::values::{Claim, MOST, Node, Record, Set, Setting};
+use crate::values::{MOST, Node, Record, Set, Setting, SyncRecord};
 use crate::world::{Cluster, Event, Moves, World, distinct};
 
 struct Upkeep {
@@ -37,8 +37,8 @@ pub(crate) fn take(step: Step, primary: Node, world: &World, moves: &mut Moves) 
             let written = World { setting: world.setting, ..next };
             moves.push((Event::AgentDiesBeforeReload(setting), written));
         }
-        Step::Record(claim) => moves.push((event, World { record: Record::Of(claim), ..world })),
-        Step::Retract => moves.push((event, World { record: Record::Of(Claim::alone(primary)), ..world })),
+        Step::Record(sync_record) => moves.push((event, World { record: Record::Of(sync_record), ..world })),
+        Step::Retract => moves.push((event, World { record: Record::Of(SyncRecord::alone(primary)), ..world })),
         Step::Confirm => {
             let confirmed = world.holders.among(world.present().names).with(primary);
             moves.push((event, World { confirmed: world.lingering.is_none().then_some(confirmed), ..world }));
@@ -88,7 +88,7 @@ fn the_claim_is_true_after_every_step_of_the_agent() {
     for size in 2..=MOST {
         let model = Upkeep { cluster: Cluster::new(size, None), targets: Memo::default(), steps: Memo::default() };
         let states = prove(&format!("upkeep, {size} nodes"), &model);
-        let strongest = Record::Of(Claim { copies: size, nodes: Set::all(size) });
+        let strongest = Record::Of(SyncRecord { copies: size, nodes: Set::all(size) });
         assert!(states.iter().any(|world| world.record == strongest));
     }
 }

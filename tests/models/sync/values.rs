@@ -110,19 +110,19 @@ pub(crate) fn counts(size: usize) -> impl Iterator<Item = usize> + Clone {
 
 /// Every acknowledged commit is on at least `copies` of `nodes`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Claim {
+pub(crate) struct SyncRecord {
     pub(crate) copies: usize,
     pub(crate) nodes: Set,
 }
 
-impl Claim {
-    pub(crate) fn alone(primary: Node) -> Claim {
-        Claim { copies: 1, nodes: Set::of(primary) }
+impl SyncRecord {
+    pub(crate) fn alone(primary: Node) -> SyncRecord {
+        SyncRecord { copies: 1, nodes: Set::of(primary) }
     }
 
     /// Every claim about these nodes that can be true.
-    pub(crate) fn all(cluster: Set) -> impl Iterator<Item = Claim> {
-        cluster.subsets().flat_map(|nodes| (1..=nodes.len()).map(move |copies| Claim { copies, nodes }))
+    pub(crate) fn all(cluster: Set) -> impl Iterator<Item = SyncRecord> {
+        cluster.subsets().flat_map(|nodes| (1..=nodes.len()).map(move |copies| SyncRecord { copies, nodes }))
     }
 
     /// Whether it is true of a commit that is on these nodes.
@@ -136,13 +136,13 @@ impl Claim {
 pub(crate) enum Record {
     Absent,
     Unreadable,
-    Of(Claim),
+    Of(SyncRecord),
 }
 
 impl Record {
-    pub(crate) fn claim(self) -> Option<Claim> {
+    pub(crate) fn sync_record(self) -> Option<SyncRecord> {
         match self {
-            Record::Of(claim) => Some(claim),
+            Record::Of(sync_record) => Some(sync_record),
             Record::Absent | Record::Unreadable => None,
         }
     }
@@ -166,7 +166,7 @@ impl fmt::Debug for Setting {
     }
 }
 
-impl fmt::Debug for Claim {
+impl fmt::Debug for SyncRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {:?}", self.copies, self.nodes)
     }

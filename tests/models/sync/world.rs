@@ -5,10 +5,10 @@
 
 use std::rc::Rc;
 
-use crate::flaws::{FALSE_CLAIM, Flaw, LOST};
+use crate::flaws::{FALSE_RECORD, Flaw, LOST};
 use crate::real::{Ledger, Others, Real, Step, reports};
 use crate::search::{Memo, Shape};
-use crate::values::{A, Claim, Node, Record, Set, Setting};
+use crate::values::{A, Node, Record, Set, Setting, SyncRecord};
 
 #[derive(Clone, Copy)]
 pub(crate) struct World {
@@ -45,7 +45,7 @@ pub(crate) type Moves = Vec<(Event, World)>;
 
 impl World {
     pub(crate) fn start(all: Set) -> World {
-        let (setting, record) = (Some(Setting::NONE), Record::Of(Claim::alone(A)));
+        let (setting, record) = (Some(Setting::NONE), Record::Of(SyncRecord::alone(A)));
         World { primary: Some(A), setting, lingering: None, confirmed: None, record, holders: all, is_tampered: false }
     }
 
@@ -70,8 +70,8 @@ impl World {
         if self.primary.is_some_and(|primary| !self.holders.has(primary)) {
             return Some(LOST);
         }
-        let is_false = self.record.claim().is_some_and(|claim| !claim.is_true(self.holders));
-        (is_false && !self.is_tampered).then_some(FALSE_CLAIM)
+        let is_false = self.record.sync_record().is_some_and(|sync_record| !sync_record.is_true(self.holders));
+        (is_false && !self.is_tampered).then_some(FALSE_RECORD)
     }
 }
 
@@ -127,7 +127,9 @@ impl Cluster {
 
     fn elects(&self, candidate: Node, voters: Set, world: &World) -> bool {
         let record = match (self.flaw, world.record) {
-            (Some(Flaw::OneVoteLess), Record::Of(claim)) => Record::Of(Claim { copies: claim.copies + 1, ..claim }),
+            (Some(Flaw::OneVoteLess), Record::Of(sync_record)) => {
+                Record::Of(SyncRecord { copies: sync_record.copies + 1, ..sync_record })
+            }
             _ => world.record,
         };
         self.real.elects(candidate, reports(voters, world.holders), record, Ledger::default())

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
 use nix::sys::signal::Signal;
-use pgbaton::internals::instance::portrait;
+use pgbaton::internals::instance::server_status;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, change_notes};
@@ -86,7 +86,7 @@ fn a_standby_that_streams_the_old_timeline_again_and_again_is_restarted() {
 
 /// What `status` and the commands that wait for a standby ask its server.
 fn question_whether_it_streams() -> String {
-    let statement = portrait::statements().into_iter().find(|statement| statement.contains("as streams")).unwrap();
+    let statement = server_status::statements().into_iter().find(|statement| statement.contains("as streams")).unwrap();
     format!("select streams from ({statement}) as answer")
 }
 

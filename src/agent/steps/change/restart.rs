@@ -54,8 +54,8 @@ fn prepare(cx: &Context, role: Role, state: &State, session: Option<&Session>) -
         check_primary(cx, session)?;
     }
     // Otherwise the shutdown would have this to write, and be cut short. It goes on after a refusal.
-    let patience = cx.deadline().at_most(cx.deadline().remaining() / 3);
-    match connect::connect(cx.instance(), cx.deadline()).and_then(|session| session.checkpoint(patience)) {
+    let time_limit = cx.deadline().at_most(cx.deadline().remaining() / 3);
+    match connect::connect(cx.instance(), cx.deadline()).and_then(|session| session.checkpoint(time_limit)) {
         Ok(()) | Err(SqlError::Refused(_)) => Ok(()),
         Err(error) => Err(format!("its checkpoint has not ended yet: {error}; try again")),
     }

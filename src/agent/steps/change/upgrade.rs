@@ -10,10 +10,10 @@ use crate::types::{Reply, UpgradeStep};
 
 /// `id` is that of the plan, which the command has left in an attribute.
 pub(super) fn run(cx: &Context, step: UpgradeStep, id: u64) -> Reply {
-    if matches!(step, UpgradeStep::Check | UpgradeStep::Prepare) {
-        if let Err(why) = check_plan(cx, id) {
-            return Reply::Refused(why);
-        }
+    if matches!(step, UpgradeStep::Check | UpgradeStep::Prepare)
+        && let Err(why) = check_plan(cx, id)
+    {
+        return Reply::Refused(why);
     }
     match start_own_command(&["upgrade-node", step.word(), &id.to_string(), "--resource", &cx.request.resource]) {
         Ok(()) => Reply::Done,

@@ -16,8 +16,8 @@ use crate::instance::process::progress;
 use crate::policy::election::ballots::objection_to_all;
 use crate::policy::election::candidacy::{EligibilityFacts, Objection, is_eligible, score_at_start, stands_again};
 use crate::policy::election::coverage::uncovered;
-use crate::policy::election::durable::Durable;
-use crate::policy::election::patience::{Noted, may_stand_again};
+use crate::policy::election::records::Records;
+use crate::policy::election::timeout::{Noted, may_stand_again};
 use crate::policy::election::words::objection_for_log;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::standby::stream;
@@ -43,8 +43,8 @@ enum Standing {
 }
 
 /// Sets this node's promotion score during `start`. A failure is only a warning, since the instance runs.
-pub fn stand_if_nobody_is_promoted(cx: &Context, has_instance: bool, durable: Option<&Durable>) {
-    if let Err(error) = update_own_score(cx, has_instance, durable, cx.deadline().at_most(QUESTIONS)) {
+pub fn stand_if_nobody_is_promoted(cx: &Context, has_instance: bool, records: Option<&Records>) {
+    if let Err(error) = update_own_score(cx, has_instance, records, cx.deadline().at_most(QUESTIONS)) {
         log::warn!("cannot set this node's promotion score: {error}; a primary's monitor will set it");
     }
 }
@@ -52,7 +52,7 @@ pub fn stand_if_nobody_is_promoted(cx: &Context, has_instance: bool, durable: Op
 fn update_own_score(
     cx: &Context,
     has_instance: bool,
-    durable: Option<&Durable>,
+    records: Option<&Records>,
     deadline: Deadline,
 ) -> Result<(), Failure> {
     let own = cx.node.name()?;
@@ -61,22 +61,22 @@ fn update_own_score(
         return scores::write(cx.cluster(), &[(own, None)], deadline).map_err(Failure::of);
     }
     let scores = scores::read(cx.cluster(), deadline)?;
-    let facts = EligibilityFacts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
+    let facts = EligibilityFacts { own: &own, scores: &scores, has_instance, knows_record: records.is_some() };
     let mut may_stand = is_eligible(facts, || cx.primaries().promoted_nodes(deadline).ok());
     log::debug!("verdict on standing for election at the start: {may_stand:?}, from {facts:?}");
     may_stand &= guard::lasting_refusal(cx).is_none();
-    if let Some(durable) = durable.filter(|_| may_stand) {
-        if let Some(found) = exclusion::settle_objection(cx, &own, durable, deadline)? {
-            log::warn!("{}", objection_for_log(&found, &own, cx.cluster().resource()));
-            may_stand = false;
-        }
+    if let Some(records) = records.filter(|_| may_stand)
+        && let Some(found) = exclusion::settle_objection(cx, &own, records, deadline)?
+    {
+        log::warn!("{}", objection_for_log(&found, &own, cx.cluster().resource()));
+        may_stand = false;
     }
     // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
-    let has_come = has_instance && durable.is_some_and(|durable| objection_to_all(durable).is_none());
+    let has_come = has_instance && records.is_some_and(|records| objection_to_all(records).is_none());
     let noted =
         if has_come { heartbeats::publish_started(cx.cluster(), deadline).map_err(Failure::of) } else { Ok(()) };
     let written = match score_at_start(scores.get(&own).copied(), may_stand) {
-        Some(score) if durable.is_some_and(|durable| durable.remote.contains(&own)) => {
+        Some(score) if records.is_some_and(|records| records.remote.contains(&own)) => {
             scores::write_remote(cx.cluster(), &own, score, deadline)
         }
         Some(score) => scores::write(cx.cluster(), &[(own, Some(score))], deadline),
@@ -201,15 +201,15 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
     if let Some(why) = guard::refusal(cx) {
         return Ok(Standing::Refused(why));
     }
-    let durable = restoration::read_and_restore(cx, Role::Standby, deadline)?;
-    let why = match exclusion::settle_objection(cx, &own, &durable, deadline)? {
+    let records = restoration::read_and_restore(cx, Role::Standby, deadline)?;
+    let why = match exclusion::settle_objection(cx, &own, &records, deadline)? {
         None => "no objection to this node is on record",
-        Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &durable, deadline)? => {
+        Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &records, deadline)? => {
             "this node can fetch the missing WAL from another standby"
         }
         Some(found) => return Ok(Standing::Refused(objection_for_log(&found, &own, cx.cluster().resource()))),
     };
-    if let Some(found) = too_few_for_claim(cx, &own, &durable, deadline)? {
+    if let Some(found) = too_few_for_record(cx, &own, &records, deadline)? {
         return Ok(Standing::Refused(objection_for_log(&found, &own, cx.cluster().resource())));
     }
     if misconfigured::ignores_reloads(cx) {
@@ -225,13 +225,13 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
 }
 
 /// The objection that the next election would raise even if every running standby reported its position.
-fn too_few_for_claim(
+fn too_few_for_record(
     cx: &Context,
     own: &NodeName,
-    durable: &Durable,
+    records: &Records,
     deadline: Deadline,
 ) -> Result<Option<Objection>, Failure> {
-    let recorded = durable.claim.for_system(|| sync::system(&cx.node, deadline).ok());
+    let recorded = records.sync_record.for_system(|| sync::system(&cx.node, deadline).ok());
     if recorded == Recorded::Absent {
         return Ok(None);
     }

@@ -5,7 +5,7 @@ use super::final_position;
 use crate::agent::context::Context;
 use crate::cluster::record;
 use crate::policy::election::ballots::ballot_of;
-use crate::policy::election::patience::is_decided;
+use crate::policy::election::timeout::is_decided;
 use crate::survey::timeline::QUESTIONS;
 use crate::types::{Ballot, Failure, Timeline};
 
@@ -47,7 +47,7 @@ impl Conclusion {
 /// A last primary that resumes reserves no timeline. It discards the votes, which a refused candidate does not.
 fn resumed_timeline(cx: &Context) -> Option<Timeline> {
     let (own, candidate) = (cx.node.name().ok()?, cx.notes.load().election.picked()?);
-    if matches!(ballot_of(&own, &cx.records().ballots().ok()?), Some(Ballot::Vote(..))) {
+    if matches!(ballot_of(&own, &cx.record_reader().ballots().ok()?), Some(Ballot::Vote(..))) {
         return None;
     }
     let record = record::read(cx.cluster(), cx.deadline().at_most(QUESTIONS)).ok()??.ok()?;
@@ -60,10 +60,8 @@ pub fn note(cx: &Context, Conclusion { reserved, is_decided, resumed }: Conclusi
     // The second promotion of a reloaded primary reserves no timeline, and succeeds even if votes are left.
     let candidates = &cx.request.notification.promote;
     let was_reloaded = !is_decided && candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));
-    if was_reloaded {
-        if let Ok(own) = cx.node.name() {
-            final_position::withdraw_vote(cx, &own);
-        }
+    if was_reloaded && let Ok(own) = cx.node.name() {
+        final_position::withdraw_vote(cx, &own);
     }
     cx.notes.change(|notes| {
         if is_decided || was_reloaded || resumed.is_some() {

@@ -21,10 +21,10 @@ use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_o
 use crate::policy::election::catch_up::refuse_stale_votes;
 use crate::policy::election::confirmation::{Step, next};
 use crate::policy::election::count::Round;
-use crate::policy::election::durable::Durable;
-use crate::policy::election::patience::{DELIVERY, Wait, wait_for};
+use crate::policy::election::records::Records;
 use crate::policy::election::resumption;
 use crate::policy::election::rules::{Grounds, electorate};
+use crate::policy::election::timeout::{DELIVERY, Wait, wait_for};
 use crate::policy::election::words::{unsent_in_words, verdict_for_log};
 use crate::policy::lifecycle::promote::stand_ins;
 use crate::policy::sync::target::{Known, trusted};
@@ -83,7 +83,7 @@ enum SyncSetting {
 }
 
 /// What one round is decided on.
-struct Facts {
+struct ElectionFacts {
     /// This node's vote as it is now, which may be beyond the one in its ballot.
     vote: Vote,
     /// The voters that this node's ballot names.
@@ -91,7 +91,7 @@ struct Facts {
     /// The voters that any ballot names, without those that were lost since.
     among: Vec<NodeName>,
     ballots: Vec<(NodeName, Ballot)>,
-    records: Durable,
+    records: Records,
 }
 
 /// What fetches of WAL leave for the rounds after them.
@@ -180,12 +180,13 @@ pub fn confirm_resumption(cx: &Context, system: SystemId) -> Result<Resumption, 
     let (mut awaited_own_vote, mut awaited_votes) = (None, None);
     loop {
         let by_files = || Some(position::vote_by_files(cx.instance(), cx.deadline()));
-        let Some(Facts { vote, among, ballots, records, .. }) = gather_facts(cx, &own, None, by_files, &[])? else {
+        let Some(ElectionFacts { vote, among, ballots, records, .. }) = gather_facts(cx, &own, None, by_files, &[])?
+        else {
             wait_for_own_vote(cx, &mut awaited_own_vote)?;
             continue;
         };
         let round =
-            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &records, insists: true };
+            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, records: &records, insists: true };
         let verdict = poll::judge_and_note_voters(cx, round)?;
         let words = verdict_for_log(&verdict, &own, cx.cluster().resource());
         match next(round, &verdict) {
@@ -223,7 +224,7 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
             wait_for_own_vote(cx, &mut awaited_own_vote)?;
             continue;
         };
-        let Facts { vote, voted_among, among, ballots, records } = facts;
+        let ElectionFacts { vote, voted_among, among, ballots, records } = facts;
         if fetches.is_ballot_outdated {
             // However this action ends, the next node to be promoted must have the WAL that was fetched.
             voter::publish(cx, &Ballot::Vote(voted_among, vote.clone()))?;
@@ -234,7 +235,7 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
 
         // Pacemaker insists on this node, since the promotion is under way.
         let round =
-            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &records, insists: true };
+            Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, records: &records, insists: true };
         let verdict = poll::judge_and_note_voters(cx, round)?;
         log::debug!("verdict of the confirmation: {verdict:?}, from {round:?}");
         let words = verdict_for_log(&verdict, &own, cx.cluster().resource());
@@ -279,8 +280,8 @@ fn gather_facts(
     session: Option<&Session>,
     settled: impl FnOnce() -> Option<Vote>,
     lost: &[NodeName],
-) -> Result<Option<Facts>, Failure> {
-    let read = || cx.records().while_reading_durable(|| cx.records().ballots());
+) -> Result<Option<ElectionFacts>, Failure> {
+    let read = || cx.record_reader().while_reading_records(|| cx.record_reader().ballots());
     let ((ballots, records), settled_vote) = concurrently(read, settled);
     let ballots = ballots?;
     // Every promotion discards the votes, so one of this node's shows that the nodes were asked since the last.
@@ -299,7 +300,7 @@ fn gather_facts(
     };
     let vote = lineage::limit_to_cluster_history(cx, vote, &records);
     let records = exclusion::disqualify_if_in_minority(cx, (own, &vote), &among, records)?;
-    Ok(Some(Facts { vote, voted_among, among, ballots, records }))
+    Ok(Some(ElectionFacts { vote, voted_among, among, ballots, records }))
 }
 
 /// Waits for copies of this node's WAL, and sets `synchronous_standby_names` so that the record of synchronous commits
@@ -312,12 +313,12 @@ fn secure_commits(
 ) -> Result<SyncSetting, Failure> {
     sync::copies::await_enough(cx, round, grounds, session, before_promotion(cx))?;
 
-    let was_last_primary = round.durable.record.as_ref().is_some_and(|record| record.primary == *round.candidate);
-    cx.notes.change(|notes| notes.sync.begin_anew(grounds.ours, grounds.claim.as_ref(), was_last_primary));
+    let was_last_primary = round.records.record.as_ref().is_some_and(|record| record.primary == *round.candidate);
+    cx.notes.change(|notes| notes.sync.begin_anew(grounds.ours, grounds.sync_record.as_ref(), was_last_primary));
 
     // A record that did not bind the election does not bind the setting either.
-    let recorded = if grounds.claim.is_some() { round.durable.claim.clone() } else { Recorded::Absent };
-    let known = Known { recorded, ..Known::of(round.durable) };
+    let recorded = if grounds.sync_record.is_some() { round.records.sync_record.clone() } else { Recorded::Absent };
+    let known = Known { recorded, ..Known::of(round.records) };
     let trusted = trusted(grounds.ours, &others_among(round.candidate, round.among, round.ballots));
     // The setting has to be in effect before the first commit: a monitor would come too late.
     let is_in_effect =
@@ -404,9 +405,9 @@ fn wait_for_replay(cx: &Context, pace: &mut Option<Pace>, words: &str) -> Result
     if pace.is_none() {
         log::info!("{words}");
     }
-    let patience = before_promotion(cx);
+    let time_limit = before_promotion(cx);
     let pace = pace.get_or_insert_with(|| Pace::up_to(Duration::from_secs(1)));
-    let has_time = pace.step(patience);
+    let has_time = pace.step(time_limit);
     if !has_time {
         return Err(Failure::generic(words));
     }
@@ -415,15 +416,15 @@ fn wait_for_replay(cx: &Context, pace: &mut Option<Pace>, words: &str) -> Result
 
 /// Notes which nodes are expected to follow this one.
 fn note_victory(cx: &Context, round: Round<'_>, position: Position, sync_setting: SyncSetting) -> Elected {
-    let Round { candidate: own, among, ballots, durable, .. } = round;
+    let Round { candidate: own, among, ballots, records, .. } = round;
     // A final position is no vote, and is not discarded with the votes.
     let votes = ballots.iter().filter(|(_, ballot)| !matches!(ballot, Ballot::Final(..)));
     let voters: Vec<_> = votes.map(|(node, _)| node.clone()).collect();
-    let last_primary = durable.record.as_ref().map(|record| &record.primary);
+    let last_primary = records.record.as_ref().map(|record| &record.primary);
     let followers = voters.iter().chain(last_primary).filter(|node| *node != own);
     cx.notes.change(|notes| notes.scoring.expect_followers(followers));
     let stand_ins = stand_ins(position, &others_among(own, among, ballots));
-    Elected { timeline: position.timeline, voters, stand_ins, on_record: durable.highest_timeline(), sync_setting }
+    Elected { timeline: position.timeline, voters, stand_ins, on_record: records.highest_timeline(), sync_setting }
 }
 
 /// Waits until the cluster lists `node` as lost, and returns all lost nodes. A node's attributes may disappear a
@@ -449,7 +450,7 @@ fn await_loss_of(cx: &Context, node: &NodeName, words: &str) -> Result<Vec<NodeN
 /// unknown.
 pub fn stand_ins_by_votes(cx: &Context) -> Vec<NodeName> {
     let own = cx.node.name();
-    let ballots = cx.records().ballots();
+    let ballots = cx.record_reader().ballots();
     let (Ok(own), Ok(ballots)) = (own, ballots) else { return Vec::new() };
     let Some(Ballot::Vote(among, Vote::At(ours))) = ballot_of(&own, &ballots) else { return Vec::new() };
     stand_ins(ours.position, &others_among(&own, among, &ballots))

@@ -19,7 +19,7 @@ use crate::policy::election::candidacy::{
 use crate::policy::election::cause::Cause;
 use crate::policy::election::coverage::{lapsed_at, lapses_at};
 use crate::policy::election::disqualification::{StandbyStep, standby_step};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::scores::GRACE;
 use crate::policy::standby::follow::FIRST_RELOADABLE_VERSION;
 use crate::sys::repeats::NEWS;
@@ -76,13 +76,13 @@ pub fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
 /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
 pub fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
-    let durable = safety_records::read(cx.cluster(), deadline)?;
-    if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
+    let records = safety_records::read(cx.cluster(), deadline)?;
+    if records.disqualifications.contains_key(&own) && lapses_at(&own, &records).is_none() {
         return Ok(());
     }
-    let lacks = Disqualification::because(cause, Moment::from(now()));
-    log::warn!(target: NEWS, "{own} is not to be promoted: {lacks}");
-    finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline)?;
+    let disqualification = Disqualification::because(cause, Moment::from(now()));
+    log::warn!(target: NEWS, "{own} is not to be promoted: {disqualification}");
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&disqualification)), deadline)?;
     scores::write(cx.cluster(), &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
 }
 
@@ -92,30 +92,30 @@ pub fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) -> Result
 pub fn settle_objection(
     cx: &Context,
     own: &NodeName,
-    durable: &Durable,
+    records: &Records,
     deadline: Deadline,
 ) -> Result<Option<Objection>, Failure> {
     // Nothing is settled, so that the node is still judged once it can read the entry.
-    if let found @ Some(_) = objection_to_all(durable) {
+    if let found @ Some(_) = objection_to_all(records) {
         return Ok(found);
     }
     let timeline = cx.timelines().own_timeline(deadline).known();
     if let Some(timeline) = timeline {
-        lineage::reserve_unrecorded(cx, own, timeline, durable, deadline);
+        lineage::reserve_unrecorded(cx, own, timeline, records, deadline);
     }
-    let mut on_record = cx.records().on_record_for(durable, timeline.into_iter())?;
-    let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
-    if is_judged && may_have_been_passed_over(cx, own, durable, &on_record, deadline)? {
-        let lacks = record_doubt(cx, own, cause_on_return(own, &on_record), &on_record, deadline)?;
+    let mut on_record = cx.record_reader().on_record_for(records, timeline.into_iter())?;
+    let is_judged = !on_record.disqualifications.contains_key(own) || lapses_at(own, records).is_some();
+    if is_judged && may_have_been_passed_over(cx, own, records, &on_record, deadline)? {
+        let disqualification = record_doubt(cx, own, cause_on_return(own, &on_record), &on_record, deadline)?;
         // Only once, so that an administrator can reinstate the node.
         heartbeats::publish_started(cx.cluster(), deadline)?;
-        on_record.lacks.insert(own.clone(), lacks);
-    } else if cx.records().may_reinstate_itself(own, durable, &on_record, deadline)? {
+        on_record.disqualifications.insert(own.clone(), disqualification);
+    } else if cx.record_reader().may_reinstate_itself(own, records, &on_record, deadline)? {
         reinstate(cx, own, &mut on_record, deadline)?;
         log::info!(
             "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
         );
-    } else if let Some(confirmed) = lapsed_at(own, durable, || reached(cx, durable, deadline)) {
+    } else if let Some(confirmed) = lapsed_at(own, records, || reached(cx, records, deadline)) {
         reinstate(cx, own, &mut on_record, deadline)?;
         log::info!(
             "{own} is no longer disqualified: the record of synchronous commits still names it, and it has the WAL \
@@ -126,7 +126,7 @@ pub fn settle_objection(
         cx.notes.change(|notes| notes.presence.cut_off_since = None);
     }
     // Even a node with another objection, since the others wait to hear which timeline it is on.
-    let fork = timeline.and_then(|timeline| lineage::adopt_or_find_fork(cx, timeline, durable));
+    let fork = timeline.and_then(|timeline| lineage::adopt_or_find_fork(cx, timeline, records));
     let found = objection(own, timeline, &on_record).or(fork.map(|until| Objection::MadeByHand { until }));
     log::debug!("verdict on objections to {own}: {found:?}, from timeline {timeline:?}, {on_record:?}");
     if let Some(Objection::LacksTimeline { theirs, .. }) = found {
@@ -136,14 +136,14 @@ pub fn settle_objection(
 }
 
 fn reinstate(cx: &Context, own: &NodeName, on_record: &mut OnRecord, deadline: Deadline) -> Result<(), Failure> {
-    on_record.lacks.remove(own);
+    on_record.disqualifications.remove(own);
     finish(safety_records::begin_writing_disqualification(cx.cluster(), own, None), deadline).map_err(Failure::of)
 }
 
 /// WAL of a manually created timeline does not count.
-fn reached(cx: &Context, durable: &Durable, deadline: Deadline) -> Option<Position> {
+fn reached(cx: &Context, records: &Records, deadline: Deadline) -> Option<Position> {
     let found = position::vote_by_files(cx.instance(), deadline.at_most(TIME / 2));
-    Some(lineage::limit_to_cluster_history(cx, found, durable).reach()?.position)
+    Some(lineage::limit_to_cluster_history(cx, found, records).reach()?.position)
 }
 
 /// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes
@@ -157,7 +157,7 @@ fn remember_lost_timeline(cx: &Context, timeline: Timeline) {
 fn may_have_been_passed_over(
     cx: &Context,
     own: &NodeName,
-    durable: &Durable,
+    records: &Records,
     on_record: &OnRecord,
     deadline: Deadline,
 ) -> Result<bool, Failure> {
@@ -166,32 +166,32 @@ fn may_have_been_passed_over(
     // node comes back.
     let is_established =
         || Ok(notes.presence.established || heartbeats::started_nodes(cx.cluster(), deadline)?.contains(own));
-    let facts = DoubtFacts { own, nodes: &durable.nodes, on_record };
+    let facts = DoubtFacts { own, nodes: &records.nodes, on_record };
     doubts_on_return(facts, notes.presence.cut_off_since.map(Timer::elapsed), is_established, || {
         members::present(deadline)
     })
     .map_err(Failure::of)
 }
 
-/// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
+/// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `records`, updated.
 pub fn disqualify_if_in_minority(
     cx: &Context,
     (own, vote): (&NodeName, &Vote),
     among: &[NodeName],
-    mut durable: Durable,
-) -> Result<Durable, Failure> {
-    let mut on_record = durable.on_record();
+    mut records: Records,
+) -> Result<Records, Failure> {
+    let mut on_record = records.on_record();
     // A disqualification that may lapse does not stand in for the doubt.
-    on_record.lacks.retain(|node, _| lapses_at(node, &durable).is_none());
+    on_record.disqualifications.retain(|node, _| lapses_at(node, &records).is_none());
     let doubted = || cx.notes.load().presence.doubted_timeline.map(Timeline);
-    let covers_them = || cx.records().last_primary_covers_absent((own, vote.at_least()), among, &durable);
+    let covers_them = || cx.record_reader().last_primary_covers_absent((own, vote.at_least()), among, &records);
     let present = || members::present(cx.deadline()).map_err(Failure::of);
-    let facts = DoubtFacts { own, nodes: &durable.nodes, on_record: &on_record };
+    let facts = DoubtFacts { own, nodes: &records.nodes, on_record: &on_record };
     if doubts_in_minority(facts, among, doubted, covers_them, present)? {
         let cause = Cause::VotedInMinority(own.clone());
-        durable.lacks.insert(own.clone(), record_doubt(cx, own, cause, &on_record, cx.deadline())?);
+        records.disqualifications.insert(own.clone(), record_doubt(cx, own, cause, &on_record, cx.deadline())?);
     }
-    Ok(durable)
+    Ok(records)
 }
 
 fn record_doubt(
@@ -201,10 +201,10 @@ fn record_doubt(
     on_record: &OnRecord,
     deadline: Deadline,
 ) -> Result<Disqualification, Failure> {
-    let lacks = Disqualification::because(cause, Moment::from(now()));
-    finish(safety_records::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline)?;
+    let disqualification = Disqualification::because(cause, Moment::from(now()));
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), own, Some(&disqualification)), deadline)?;
     cx.notes.change(|notes| notes.presence.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
-    Ok(lacks)
+    Ok(disqualification)
 }
 
 /// Whether this node can fetch its missing WAL from another standby: see [`may_fetch`].
@@ -212,7 +212,7 @@ pub fn can_fetch_missing_wal(
     cx: &Context,
     own: &NodeName,
     found: &Objection,
-    durable: &Durable,
+    records: &Records,
     deadline: Deadline,
 ) -> Result<bool, Failure> {
     if data_directory::major_version(cx.instance()).is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
@@ -220,9 +220,9 @@ pub fn can_fetch_missing_wal(
     }
     let standbys = members::standbys(cx.cluster(), deadline)?;
     let has_diverged =
-        || durable.record.as_ref().is_none_or(|last| cx.comparison().of_stopped(last).or_warn(None).is_some());
+        || records.record.as_ref().is_none_or(|last| cx.comparison().of_stopped(last).or_warn(None).is_some());
     let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
-    let on_record = cx.records().on_record_for(durable, older.into_iter())?;
+    let on_record = cx.record_reader().on_record_for(records, older.into_iter())?;
     Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
 }
 

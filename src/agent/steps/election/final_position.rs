@@ -11,10 +11,10 @@ use crate::agent::steps::server::{stopping, takeover};
 use crate::cluster::{ballots, finish, safety_records, scores};
 use crate::instance::files::{control, data_directory};
 use crate::instance::{ControlData, Ending, position};
-use crate::policy::election::durable::Durable;
 use crate::policy::election::final_position::{
-    Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
+    FinalPosition, StopFacts, final_position, is_overtaken, is_permanent, last_before,
 };
+use crate::policy::election::records::Records;
 use crate::policy::election::stopped::{Data, data, last_on_disk, lower_bound};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::records::STEP;
@@ -174,43 +174,43 @@ fn find(
     // Clients are waiting during a switchover, so it makes no queries. An instance that no monitor saw as a primary
     // may not be the cluster's.
     let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
-    let (reported, durable) =
-        if asks { cx.records().published_and_on_record(own) } else { (Ok(None), Ok(Durable::default())) };
-    let (reported, durable) = (reported.or_warn(None), durable.unwrap_or_default());
-    let fork = checkpoint.and_then(|checkpoint| lineage::fork_of(cx, checkpoint.timeline, &durable));
+    let (reported, records) =
+        if asks { cx.record_reader().published_and_on_record(own) } else { (Ok(None), Ok(Records::default())) };
+    let (reported, records) = (reported.or_warn(None), records.unwrap_or_default());
+    let fork = checkpoint.and_then(|checkpoint| lineage::fork_of(cx, checkpoint.timeline, &records));
     let checkpoint = fork.map(last_before).or(checkpoint);
     let system = control.map(|control| control.system);
-    let data = data(system, &durable, || ended == Ended::Before && cx.directory().holds_nothing());
-    let reported = lower_bound((own, system), reported, data, &durable);
+    let data = data(system, &records, || ended == Ended::Before && cx.directory().holds_nothing());
+    let reported = lower_bound((own, system), reported, data, &records);
     // If that is unknown, the position is recorded permanently. That blocks nothing, since a primary has more WAL.
     let primary_elsewhere = role == Role::Standby && !restarts && cx.primaries().is_elsewhere(own).unwrap_or(false);
-    let facts = Facts { role, checkpoint, reported, primary_elsewhere, is_void: data != Data::Counts };
+    let facts = StopFacts { role, checkpoint, reported, primary_elsewhere, is_void: data != Data::Counts };
     let verdict = final_position(&facts);
     log::debug!("verdict on the final position: {verdict:?}, from {facts:?}");
     let position = match verdict {
         FinalPosition::Nothing => return None,
         FinalPosition::At(position) => position,
         FinalPosition::EndOfWal(at_least) => {
-            let end = control.map_or(seen, |control| Some(end_of_stopped(cx, control, seen, &durable)));
+            let end = control.map_or(seen, |control| Some(end_of_stopped(cx, control, seen, &records)));
             at_least.max(end)?
         }
     };
-    if durable.is_given_up(own, position) {
+    if records.is_given_up(own, position) {
         log::info!("no final position is recorded: this node's WAL up to {position} was given up");
         return None;
     }
     let is_permanent = is_permanent(&facts, restarts);
     if is_permanent {
-        warn_if_unreadable(own, &durable);
+        warn_if_unreadable(own, &records);
     }
     Some((position, is_permanent))
 }
 
 /// The end of the WAL. If that cannot be found in time, the later of the last checkpoint and the last position
 /// seen.
-fn end_of_stopped(cx: &Context, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
+fn end_of_stopped(cx: &Context, control: &ControlData, seen: Option<Position>, records: &Records) -> Position {
     let found = position::vote_by_files(cx.instance(), cx.deadline().at_most(time_for_wal(cx)));
-    let found = lineage::limit_to_cluster_history(cx, found, durable);
+    let found = lineage::limit_to_cluster_history(cx, found, records);
     if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
         log::warn!("the end of this instance's WAL is not known: {why}; recording a lower bound as the final position");
     }
@@ -260,7 +260,7 @@ fn record_permanently(
 /// has no data, and would overwrite that position.
 pub fn record_published_position(cx: &Context) {
     let Ok(own) = cx.node.name() else { return };
-    if let Some((at, system)) = cx.records().reported(&own).or_warn(None) {
+    if let Some((at, system)) = cx.record_reader().reported(&own).or_warn(None) {
         record_permanently(cx, &own, at, system, None);
     }
 }
@@ -278,11 +278,11 @@ fn begin_lowering_score(cx: &Context, own: &NodeName) -> Option<Running> {
 /// cluster's primary. Returns whether no final position remains.
 pub fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
     let (own, shortly) = (cx.node.name()?, cx.deadline().at_most(3 * STEP));
-    let (durable, ballots) =
+    let (records, ballots) =
         concurrently(|| safety_records::read(cx.cluster(), shortly), || ballots::read_all(cx.cluster(), shortly));
-    let (ballots, durable) = (ballots?, durable?);
+    let (ballots, records) = (ballots?, records?);
     let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
-    if !is_private && !durable.has_final_position(&own) {
+    if !is_private && !records.has_final_position(&own) {
         return Ok(true);
     }
     let there = cx.primaries().all_published(shortly)?;
@@ -291,15 +291,15 @@ pub fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> Result<
         .chain(cx.primaries().other_site())
         .map(|record| (record.primary.clone(), record.history.last().timeline))
         .collect();
-    let on_record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+    let on_record = records.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
     if !timeline.is_some_and(|timeline| is_overtaken((&own, role, timeline), on_record, &there)) {
         return Ok(false);
     }
     if is_private {
         finish(ballots::begin_publishing(cx.cluster(), None), shortly)?;
     }
-    if durable.has_final_position(&own) {
-        warn_if_unreadable(&own, &durable);
+    if records.has_final_position(&own) {
+        warn_if_unreadable(&own, &records);
         finish(safety_records::begin_writing_final_position(cx.cluster(), &own, None), shortly)?;
     }
     Ok(true)
@@ -314,9 +314,9 @@ pub fn finish_publishing(cx: &Context, leaving: Option<Publishing>) {
 }
 
 /// For a node that is about to replace or remove its own final position.
-fn warn_if_unreadable(own: &NodeName, durable: &Durable) {
+fn warn_if_unreadable(own: &NodeName, records: &Records) {
     let entry = Stored::FinalPosition(own.clone());
-    if let Some(why) = durable.why_unreadable(&entry) {
+    if let Some(why) = records.why_unreadable(&entry) {
         log::warn!("{entry} {why}; this node's present position supersedes it");
     }
 }

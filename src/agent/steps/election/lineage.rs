@@ -10,8 +10,8 @@ use crate::cluster::{ballots, members, record, reserved};
 use crate::instance::directories::restored::is_noted;
 use crate::instance::files::promise;
 use crate::policy::election::ballots::final_positions;
-use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::{Descent, Evidence, TimelineFacts, descent};
+use crate::policy::election::records::Records;
 use crate::policy::election::unanimous::{self, is_followed_by_all, may_be_shared};
 use crate::survey::timeline::QUESTIONS;
 use crate::sys::Deadline;
@@ -33,16 +33,17 @@ pub fn forget_timeline_by_hand(cx: &Context) {
 
 /// This node's vote, cut back to the fork point if its timeline is not one of the cluster's, and withheld by a
 /// backup that has not caught up.
-pub fn limit_to_cluster_history(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
+pub fn limit_to_cluster_history(cx: &Context, vote: Vote, records: &Records) -> Vote {
     let timeline = vote.reach().map(|reach| reach.position.timeline);
-    let vote = timeline.and_then(|timeline| fork_of(cx, timeline, durable)).map_or(vote, Vote::Fork);
-    restored::limit(cx, vote, Some(durable))
+    let vote = timeline.and_then(|timeline| fork_of(cx, timeline, records)).map_or(vote, Vote::Fork);
+    restored::limit(cx, vote, Some(records))
 }
 
-/// The same for an election, which another node may have begun on finding that all are on this timeline.
-pub fn adopt_or_limit(cx: &Context, vote: Vote, durable: &Durable) -> Vote {
-    let fork = vote.reach().and_then(|reach| adopt_or_find_fork(cx, reach.position.timeline, durable));
-    restored::limit(cx, fork.map_or(vote, Vote::Fork), Some(durable))
+/// Like `limit_to_cluster_history`, for an election, which another node may have begun on finding that all are on this
+/// timeline.
+pub fn adopt_or_limit(cx: &Context, vote: Vote, records: &Records) -> Vote {
+    let fork = vote.reach().and_then(|reach| adopt_or_find_fork(cx, reach.position.timeline, records));
+    restored::limit(cx, fork.map_or(vote, Vote::Fork), Some(records))
 }
 
 /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
@@ -54,11 +55,11 @@ pub fn known_cluster_timeline(cx: &Context) -> Option<Timeline> {
 }
 
 /// Where `timeline` forked from the history on record, if an administrator created it.
-pub fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
-    let record = durable.record.as_ref()?;
+pub fn fork_of(cx: &Context, timeline: Timeline, records: &Records) -> Option<Position> {
+    let record = records.record.as_ref()?;
     let (by_hand, wrote_on) = (promise::timeline_by_hand(cx.instance()), promise::wrote_on(cx.instance()));
     let facts = TimelineFacts { timeline, record: &record.history, by_hand, wrote_on };
-    let verdict = descent(&facts, &Inquiry { cx, timeline, durable, record });
+    let verdict = descent(&facts, &Inquiry { cx, timeline, records, record });
     log::debug!("verdict on the descent of timeline {timeline}: {verdict:?}, from {facts:?}");
     match verdict {
         Descent::Cluster => None,
@@ -74,9 +75,9 @@ pub fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Po
 }
 
 /// [`fork_of`] for a standby without a primary. If all nodes have followed its timeline, that becomes the cluster's.
-pub fn adopt_or_find_fork(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
-    let fork = fork_of(cx, timeline, durable)?;
-    let is_shared = publish_and_compare(cx, timeline, durable).unwrap_or_else(|failure| {
+pub fn adopt_or_find_fork(cx: &Context, timeline: Timeline, records: &Records) -> Option<Position> {
+    let fork = fork_of(cx, timeline, records)?;
+    let is_shared = publish_and_compare(cx, timeline, records).unwrap_or_else(|failure| {
         log::warn!("cannot see whether all nodes are on timeline {timeline}: {failure}");
         false
     });
@@ -92,9 +93,9 @@ pub fn adopt_or_find_fork(cx: &Context, timeline: Timeline, durable: &Durable) -
 }
 
 /// Tells the other nodes which timeline this one is on, and returns whether all are.
-fn publish_and_compare(cx: &Context, timeline: Timeline, durable: &Durable) -> Result<bool, Failure> {
+fn publish_and_compare(cx: &Context, timeline: Timeline, records: &Records) -> Result<bool, Failure> {
     let (cluster, deadline) = (cx.cluster(), cx.deadline().at_most(QUESTIONS));
-    let (Some(record), None) = (&durable.record, promise::wrote_on(cx.instance())) else { return Ok(false) };
+    let (Some(record), None) = (&records.record, promise::wrote_on(cx.instance())) else { return Ok(false) };
     // A restored backup may lack commits that this node had as the primary.
     if is_noted(cx.instance()) {
         return Ok(false);
@@ -111,10 +112,10 @@ fn publish_and_compare(cx: &Context, timeline: Timeline, durable: &Durable) -> R
     record::publish_by_hand(cluster, own.last(), deadline)?;
     let present = members::present(deadline)?;
     let ballots = ballots::read_all(cluster, deadline)?;
-    let left = final_positions(&ballots, durable, || None);
-    let facts = unanimous::Facts {
+    let left = final_positions(&ballots, records, || None);
+    let facts = unanimous::VoteFacts {
         record,
-        are_all_present: durable.nodes.iter().all(|node| present.contains(node)),
+        are_all_present: records.nodes.iter().all(|node| present.contains(node)),
         standbys: &members::standbys(cluster, deadline)?,
         refused_for: &record::by_hand(cluster, deadline)?,
         final_positions: &Vec::from_iter(left.into_iter().map(|(_, position)| position)),
@@ -148,8 +149,8 @@ pub fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>, Failur
 
 /// Reserves the timeline again that this node's promotion has made, if that is not on record. All nodes may have lost
 /// power before the others noted it, and they would take what they have received of it for an administrator's.
-pub fn reserve_unrecorded(cx: &Context, own: &NodeName, timeline: Timeline, durable: &Durable, deadline: Deadline) {
-    let is_unrecorded = durable.record.as_ref().is_some_and(|record| record.history.last().timeline < timeline);
+pub fn reserve_unrecorded(cx: &Context, own: &NodeName, timeline: Timeline, records: &Records, deadline: Deadline) {
+    let is_unrecorded = records.record.as_ref().is_some_and(|record| record.history.last().timeline < timeline);
     let is_by_hand = || promise::timeline_by_hand(cx.instance()).is_some_and(|noted| noted.timeline == timeline);
     if !is_unrecorded || promise::own_timeline(cx.instance()) != Some(timeline) || is_by_hand() {
         return;
@@ -205,13 +206,13 @@ fn is_promised<E: std::fmt::Display>(timeline: Timeline, written: &Result<(), E>
 struct Inquiry<'a> {
     cx: &'a Context,
     timeline: Timeline,
-    durable: &'a Durable,
+    records: &'a Records,
     record: &'a Record,
 }
 
 impl Evidence for Inquiry<'_> {
     fn is_promised(&self) -> bool {
-        self.cx.timelines().is_promised(self.timeline, self.durable).or_warn(false)
+        self.cx.timelines().is_promised(self.timeline, self.records).or_warn(false)
     }
 
     fn knows_the_record(&self) -> bool {
@@ -230,6 +231,6 @@ impl Evidence for Inquiry<'_> {
     }
 
     fn continues(&self, history: &History) -> bool {
-        self.cx.timelines().is_of_last_primary(history, self.durable)
+        self.cx.timelines().is_of_last_primary(history, self.records)
     }
 }

@@ -8,7 +8,7 @@ use crate::agent::steps::sync;
 use crate::agent::steps::sync::candidate::needs_new_setting;
 use crate::instance::files::settings;
 use crate::policy::election::ballots::{Ballots, others_among, vote_of};
-use crate::policy::election::patience::DELIVERY;
+use crate::policy::election::timeout::DELIVERY;
 use crate::policy::sync::target::trusted;
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
@@ -30,13 +30,13 @@ pub(super) fn obstacle(cx: &Context, own: &NodeName, followers: &[NodeName]) -> 
     is_needed.then(|| in_words("change synchronous_standby_names"))
 }
 
-/// The same for a candidate that has voted. The nodes that have yet to vote are expected to follow it.
+/// Like `obstacle`, for a candidate that has voted. The nodes that have yet to vote are expected to follow it.
 pub(super) fn obstacle_by_votes(cx: &Context, own: &NodeName, among: &[NodeName]) -> Option<String> {
     let has_voted = |ballots: &Ballots| among.iter().all(|node| vote_of(node, ballots) != Vote::Silent);
-    let (mut pace, patience) = (Pace::up_to(DELIVERY / 20), cx.deadline().at_most(DELIVERY));
-    let mut ballots = cx.records().ballots().ok()?;
-    while !has_voted(&ballots) && pace.step(patience) {
-        ballots = cx.records().ballots().ok()?;
+    let (mut pace, time_limit) = (Pace::up_to(DELIVERY / 20), cx.deadline().at_most(DELIVERY));
+    let mut ballots = cx.record_reader().ballots().ok()?;
+    while !has_voted(&ballots) && pace.step(time_limit) {
+        ballots = cx.record_reader().ballots().ok()?;
     }
     let (ours, votes) = (vote_of(own, &ballots).reach()?.position, others_among(own, among, &ballots));
     if votes.iter().any(|(_, vote)| vote.at_least() > Some(ours)) {

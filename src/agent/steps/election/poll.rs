@@ -8,10 +8,10 @@ use crate::cluster::{members, scores, state, tally};
 use crate::parameters::Parameters;
 use crate::policy::election::ballots::{Ballots, needs_new_vote};
 use crate::policy::election::count::Round;
-use crate::policy::election::patience::{DELIVERY, Noted, begin, is_over, times_picked, voters};
-use crate::policy::election::round::{Decision, Facts, Notification, Pick, Step, Tally, next};
+use crate::policy::election::round::{Decision, Notification, Pick, RoundFacts, Step, Tally, next};
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::Scores;
+use crate::policy::election::timeout::{DELIVERY, Noted, begin, is_over, times_picked, voters};
 use crate::policy::election::words::verdict_for_log;
 use crate::sys::{Pace, concurrently, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, Vote};
@@ -42,7 +42,7 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
     let own = &cx.node.name()?;
     let voters = &cx.request.notification.present_at_promotion();
     let notification = Notification { own, candidate, voters, is_switchover: cx.request.notification.is_switchover() };
-    let mut facts = Facts::default();
+    let mut facts = RoundFacts::default();
     loop {
         match next(notification, &facts) {
             Step::NotePick => {
@@ -57,7 +57,7 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
                 facts.own_vote = Some(vote);
                 facts.records = records;
             }
-            Step::ReadBallots => facts.ballots = Some(cx.records().ballots()?),
+            Step::ReadBallots => facts.ballots = Some(cx.record_reader().ballots()?),
             Step::MarkVoteAndReadBallots => facts.ballots = Some(mark_and_read(cx)?),
             Step::AskIfReloaded(primary) => {
                 facts.is_last_primary_reloaded = Some(cx.primaries().is_reloaded(primary.as_str()));
@@ -65,7 +65,7 @@ fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
             Step::CountWithoutRecords(count) => {
                 facts.verdict_without_records = Some(judge_and_note_voters(cx, count.round())?);
             }
-            Step::ReadRecords => facts.records = Some(cx.records().required_durable()),
+            Step::ReadRecords => facts.records = Some(cx.record_reader().required_records()),
             Step::Count(count) => facts.verdict = Some(judge_and_note_voters(cx, count.round())?),
             Step::AskIfBetterNodeIsUnreachable(node) => {
                 facts.is_better_node_unreachable = Some(has_no_route(cx, candidate, node));
@@ -120,7 +120,8 @@ fn has_no_route(cx: &Context, from: &NodeName, to: &NodeName) -> bool {
 
 /// Marks this node's vote as new, and reads all votes.
 fn mark_and_read(cx: &Context) -> Result<Ballots, Failure> {
-    let (marked, ballots) = concurrently(|| tally::mark_new(cx.cluster(), cx.deadline()), || cx.records().ballots());
+    let (marked, ballots) =
+        concurrently(|| tally::mark_new(cx.cluster(), cx.deadline()), || cx.record_reader().ballots());
     marked.unwrap_or_else(|error| log::warn!("election: cannot mark this node's vote as new: {error}"));
     ballots
 }
@@ -128,13 +129,13 @@ fn mark_and_read(cx: &Context) -> Result<Ballots, Failure> {
 /// Waits until this node's own mark has been delivered. All nodes get the marks in the same order, so two nodes cannot
 /// each leave a refusal to the other. If the tally cannot be read, nobody is waited for.
 fn tally_with_own_vote(cx: &Context, own: &NodeName) -> Tally {
-    let (mut pace, patience) = (Pace::up_to(DELIVERY / 20), cx.deadline().at_most(DELIVERY));
+    let (mut pace, time_limit) = (Pace::up_to(DELIVERY / 20), cx.deadline().at_most(DELIVERY));
     loop {
         let found = tally::read(cx.cluster(), cx.deadline()).unwrap_or_default();
         if !found.counted.contains(own) {
             return found;
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Tally::default();
         }
     }
@@ -151,7 +152,7 @@ pub fn stop_waiting_for_new_votes(cx: &Context) {
 fn forget_counted(cx: &Context) -> Result<(), Failure> {
     let mut nodes = tally::read(cx.cluster(), cx.deadline())?.counted;
     if !nodes.is_empty() {
-        let ballots = cx.records().ballots()?;
+        let ballots = cx.record_reader().ballots()?;
         nodes.retain(|node| !needs_new_vote(node, &ballots));
     }
     Ok(tally::forget(cx.cluster(), &nodes, cx.deadline())?)
@@ -171,7 +172,7 @@ fn have_probed(cx: &Context, primary: &NodeName, candidate: &NodeName) -> Result
 }
 
 fn read_scores(cx: &Context) -> Scores {
-    cx.records().scores().unwrap_or_else(|error| {
+    cx.record_reader().scores().unwrap_or_else(|error| {
         log::warn!("election: cannot read the promotion scores: {error}");
         Scores::new()
     })

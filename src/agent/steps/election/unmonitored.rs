@@ -46,11 +46,12 @@ fn note_watched(cx: &Context, watched: Option<i64>) {
 /// precede the next recurring monitor and that starts the server, has it started, or votes.
 pub fn disqualify_if_unmonitored(cx: &Context) {
     let watched = cx.notes.load().presence.monitored_ms;
-    if went_unmonitored(watched, now()) && !processes::is_running(cx.instance()) {
-        if let Err(failure) = disqualify_unmonitored(cx) {
-            note_watched(cx, watched);
-            return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
-        }
+    if went_unmonitored(watched, now())
+        && !processes::is_running(cx.instance())
+        && let Err(failure) = disqualify_unmonitored(cx)
+    {
+        note_watched(cx, watched);
+        return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
     }
     note_watched(cx, None);
 }

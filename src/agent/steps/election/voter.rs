@@ -12,7 +12,7 @@ use crate::instance::server::replay::{self, Startup};
 use crate::instance::server::upstream;
 use crate::instance::{Session, SqlError, position};
 use crate::policy::election::ballots::{is_settled, published_minimum};
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::lifecycle::progress::{LONG_START, takes_long, time_left};
 use crate::policy::standby::lag::NEGLIGIBLE;
@@ -33,25 +33,25 @@ pub fn cast_vote(
     cx: &Context,
     own: &NodeName,
     among: &[NodeName],
-) -> Result<(Vote, Option<Result<Durable, Failure>>), Failure> {
+) -> Result<(Vote, Option<Result<Records, Failure>>), Failure> {
     let publish = |vote: Vote| publish(cx, &Ballot::Vote(among.to_vec(), vote.clone())).map(|()| vote);
     let is_handed_over = cx.request.notification.demote.iter().any(|primary| among.contains(primary));
-    let (vote, durable) = match is_handed_over.then(|| lineage::known_cluster_timeline(cx)).flatten() {
-        None => cx.records().while_reading_durable(|| unblock_and_await_vote(cx)),
+    let (vote, records) = match is_handed_over.then(|| lineage::known_cluster_timeline(cx)).flatten() {
+        None => cx.record_reader().while_reading_records(|| unblock_and_await_vote(cx)),
         Some(timeline) => match unblock_and_await_vote(cx) {
             Vote::At(reach) if reach.position.timeline == timeline => {
                 return publish(Vote::At(reach)).map(|vote| (vote, None));
             }
-            vote => cx.records().while_reading_durable(|| vote),
+            vote => cx.record_reader().while_reading_records(|| vote),
         },
     };
-    let durable = durable.and_then(|durable| exclusion::disqualify_if_in_minority(cx, (own, &vote), among, durable));
-    let vote = match &durable {
-        Ok(durable) => lineage::adopt_or_limit(cx, vote, durable),
+    let records = records.and_then(|records| exclusion::disqualify_if_in_minority(cx, (own, &vote), among, records));
+    let vote = match &records {
+        Ok(records) => lineage::adopt_or_limit(cx, vote, records),
         Err(_) => restored::limit(cx, vote, None),
     };
     let vote = misconfigured::mark(cx, own, among, vote);
-    Ok((publish(with_published_minimum(cx, vote, own, durable.as_ref().ok())?)?, Some(durable)))
+    Ok((publish(with_published_minimum(cx, vote, own, records.as_ref().ok())?)?, Some(records)))
 }
 
 /// Tries twice: Pacemaker ignores a failed notification, and the promotion would fail for the lack of this vote.
@@ -68,11 +68,11 @@ fn with_published_minimum(
     cx: &Context,
     vote: Vote,
     own: &NodeName,
-    durable: Option<&Durable>,
+    records: Option<&Records>,
 ) -> Result<Vote, Failure> {
     let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
-    let ballots = cx.records().ballots()?;
-    Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
+    let ballots = cx.record_reader().ballots()?;
+    Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, records)) })
 }
 
 /// This node's vote. Waits a while for an instance whose position will become known by itself. Terminates a
@@ -126,9 +126,9 @@ fn await_short_start(cx: &Context) {
     if !is_short() {
         return;
     }
-    let patience = cx.deadline().at_most(cx.deadline().remaining() / 2);
+    let time_limit = cx.deadline().at_most(cx.deadline().remaining() / 2);
     let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), progress::watch_startup(cx.instance()));
-    while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
+    while pace.step(time_limit) && is_short() && watch.idle_for() < REPLAY {}
 }
 
 /// If WAL is left to replay: terminates clients that hold up replay on the candidate, watches replay for a while, and

@@ -19,7 +19,7 @@ use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 
 /// The time limit for all of it.
-const PATIENCE: Duration = Duration::from_secs(6);
+const TIME_LIMIT: Duration = Duration::from_secs(6);
 
 /// How long to wait for streaming after a change. It takes milliseconds if the promoted node is reachable.
 const SETTLE: Duration = Duration::from_secs(3);
@@ -59,7 +59,7 @@ pub fn after_start(cx: &Context) {
 /// the name of its source node, or none.
 pub fn correct_own_name(cx: &Context, session: &Session) {
     if follows_promoted(cx) {
-        note_problem(cx, name_itself(cx, session, cx.deadline().at_most(PATIENCE)));
+        note_problem(cx, name_itself(cx, session, cx.deadline().at_most(TIME_LIMIT)));
     }
 }
 
@@ -84,7 +84,7 @@ pub fn correct_upstream(cx: &Context, session: &Session, every: Duration) {
     if !follows_promoted(cx) {
         return;
     }
-    let deadline = cx.deadline().at_most(PATIENCE);
+    let deadline = cx.deadline().at_most(TIME_LIMIT);
     let streams =
         cx.node.name().map_err(problem).and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
     let notes = cx.notes.load();
@@ -105,7 +105,7 @@ pub fn follows_promoted(cx: &Context) -> bool {
 }
 
 fn follow_by_itself(cx: &Context, promoted: Option<&[NodeName]>) -> Result<(), Problem> {
-    let deadline = cx.deadline().at_most(PATIENCE);
+    let deadline = cx.deadline().at_most(TIME_LIMIT);
     let found = observe::observe(cx.instance(), deadline.at_most(Duration::from_secs(2)));
     match (found.state, found.session) {
         (State::Running(Role::Standby), Some(session)) => follow(cx, &session, promoted, deadline),
@@ -146,7 +146,7 @@ fn follow(cx: &Context, session: &Session, promoted: Option<&[NodeName]>, deadli
 fn refuse_old_version(cx: &Context) -> Result<(), Problem> {
     let new = data_directory::major_version(cx.instance()).is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
     let needed = || format!("follow=promoted needs PostgreSQL {FIRST_RELOADABLE_VERSION}; set follow=conninfo");
-    new.then_some(()).ok_or_else(needed)
+    new.ok_or_else(needed)
 }
 
 /// Logs a problem once, until it changes or goes away.

@@ -15,8 +15,8 @@ use crate::instance::server::standbys;
 use crate::instance::wal::timelines;
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::disqualification::{Plan, View, plan};
-use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
+use crate::policy::election::records::Records;
 use crate::policy::election::scores::Connected;
 use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, now};
@@ -89,36 +89,39 @@ pub fn reread_and_repair_records(
     timeline: Option<Timeline>,
     notes: &mut Notes,
     deadline: Deadline,
-) -> Option<Durable> {
+) -> Option<Records> {
     if notes.scoring.members.as_ref().is_some_and(KnownNodes::is_fresh) {
         return None;
     }
-    let durable = restoration::read_and_restore(cx, Role::Primary, deadline);
-    let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
-    let is_old = |timeline| is_out_of_date(cx, &durable, own, timeline, deadline);
+    let records = restoration::read_and_restore(cx, Role::Primary, deadline);
+    let records = records.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
+    let is_old = |timeline| is_out_of_date(cx, &records, own, timeline, deadline);
     if notes.published.timeline.is_some() && timeline.is_some_and(is_old) {
         log::warn!("the record in the cluster configuration is out of date; rewriting it");
         notes.published.timeline = None;
     }
-    forget_announced(cx, &durable, deadline);
-    confirm_disqualifications(cx, &durable, deadline);
-    let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
-    let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
+    forget_announced(cx, &records, deadline);
+    confirm_disqualifications(cx, &records, deadline);
+    let disqualified = records.disqualifications.keys().map(ToString::to_string).collect();
+    let nodes = records.nodes.iter().chain(&records.remote).map(ToString::to_string).collect();
     notes.scoring.members = Some(KnownNodes { read: Timer::now(), nodes, disqualified });
-    notes.sync.note_records(&durable);
-    Some(durable)
+    notes.sync.note_records(&records);
+    Some(records)
 }
 
 /// Confirms disqualifications. Quorum must be checked after they were read: see [`Disqualification::confirmed`].
-fn confirm_disqualifications(cx: &Context, durable: &Durable, deadline: Deadline) {
-    let disqualifications = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
+fn confirm_disqualifications(cx: &Context, records: &Records, deadline: Deadline) {
+    let disqualifications = records
+        .disqualifications
+        .iter()
+        .filter_map(|(node, disqualification)| Some((node, disqualification.confirmed()?)));
     let mut disqualifications = disqualifications.peekable();
     if disqualifications.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
         return;
     }
-    for (node, lacks) in disqualifications {
+    for (node, disqualification) in disqualifications {
         if let Err(error) = finish(
-            safety_records::begin_writing_disqualification(cx.cluster(), node, Some(&lacks)),
+            safety_records::begin_writing_disqualification(cx.cluster(), node, Some(&disqualification)),
             deadline.at_most(WRITE),
         ) {
             return log::warn!("cannot confirm the disqualification of {node} yet: {error}");
@@ -126,19 +129,19 @@ fn confirm_disqualifications(cx: &Context, durable: &Durable, deadline: Deadline
     }
 }
 
-fn forget_announced(cx: &Context, durable: &Durable, deadline: Deadline) {
-    let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
+fn forget_announced(cx: &Context, records: &Records, deadline: Deadline) {
+    let Some(timeline) = records.announced.filter(|_| records.announced_is_on_record()) else { return };
     match finish(record::begin_removing_announced(cx.cluster(), timeline), deadline.at_most(WRITE)) {
         Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
         Err(error) => log::warn!("cannot remove the announcement of timeline {timeline}: {error}"),
     }
 }
 
-fn is_out_of_date(cx: &Context, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
-    if durable.why_unreadable(&Stored::Record).is_some() {
+fn is_out_of_date(cx: &Context, records: &Records, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
+    if records.why_unreadable(&Stored::Record).is_some() {
         return false;
     }
-    let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+    let record = records.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
     is_record_stale((own, timeline), record, || cx.primaries().published(deadline).map(|it| it.is_some()).or_warn(true))
 }
 
@@ -178,18 +181,19 @@ fn write_changes(
 ) -> Vec<(NodeName, bool)> {
     // Under `sync`, a node that has as much may lack no acknowledged commit.
     let from = || look.at.map(|at| cx.notes.load().sync.confirmed().unwrap_or(at));
-    let lacks = disqualify
+    let disqualification = disqualify
         .into_iter()
         .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from(), Moment::from(now()).compact(), &why))));
-    let changes = lacks.chain(reinstate.iter().map(|node| (node.clone(), None)));
+    let changes = disqualification.chain(reinstate.iter().map(|node| (node.clone(), None)));
     let begun: Vec<_> = changes
-        .map(|(node, lacks)| {
-            match &lacks {
-                Some(lacks) => log::warn!(target: NEWS, "{node} is not to be promoted: {lacks}"),
+        .map(|(node, disqualification)| {
+            match &disqualification {
+                Some(disqualification) => log::warn!(target: NEWS, "{node} is not to be promoted: {disqualification}"),
                 None => log::info!("{node} has caught up with this primary: it may be promoted again"),
             }
-            let writing = safety_records::begin_writing_disqualification(cx.cluster(), &node, lacks.as_ref());
-            (node, lacks.is_some(), writing)
+            let writing =
+                safety_records::begin_writing_disqualification(cx.cluster(), &node, disqualification.as_ref());
+            (node, disqualification.is_some(), writing)
         })
         .collect();
     let ended = begun.into_iter().filter_map(|(node, is_disqualified, writing)| {

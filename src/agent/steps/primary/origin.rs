@@ -14,7 +14,7 @@ use crate::instance::files::promise;
 use crate::instance::process::{marks, progress};
 use crate::instance::server::standbys;
 use crate::policy::condition::Condition;
-use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, writes_beside};
+use crate::policy::election::origin::{Origin, OriginFacts, made_by_hand, origin, writes_beside};
 use crate::policy::instance_state::Activity;
 use crate::survey::timeline::QUESTIONS;
 use crate::sys::Deadline;
@@ -49,7 +49,7 @@ pub fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Result<Ori
         }
     };
     let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
-    let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
+    let facts = OriginFacts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
     let found = origin(&facts, || cx.timelines().continues_from_stop(timeline, deadline));
     log::debug!("verdict on who promoted this instance: {found:?}, from {facts:?}");
     cx.notes.change(|notes| match found {

@@ -35,7 +35,7 @@ pub enum Attempt {
     StoppedForRestart,
 }
 
-/// The same, while the server still runs.
+/// Like `Attempt`, while the server still runs.
 #[derive(Debug)]
 enum Promotion {
     Done,
@@ -257,10 +257,10 @@ pub fn yield_if_stuck(cx: &Context, watch: &mut Watch, stand_ins: &[NodeName], w
 /// would give up on this node, which may have the most WAL.
 fn await_free_space(cx: &Context) -> Result<(), Failure> {
     let mut pace = Pace::up_to(Duration::from_millis(500));
-    let patience = confirmation::before_promotion(cx);
+    let time_limit = confirmation::before_promotion(cx);
     let mut reported = false;
     while let Some(lack) = volume::lack_of_space_to_promote(cx.instance(), cx.deadline()) {
-        let has_time = pace.step(patience);
+        let has_time = pace.step(time_limit);
         if !has_time {
             return Err(Failure::generic(lack).with_kind(ReasonKind::VolumeFull));
         }

@@ -9,7 +9,7 @@ use crate::agent::timer::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{ClusterError, promotion_history};
 use crate::ocf::Operation;
-use crate::policy::succession::{Facts, entry, prolonged};
+use crate::policy::succession::{PromotionFacts, entry, prolonged};
 use crate::sys::{Deadline, now};
 use crate::types::{NodeName, Promotion, Record, Timeline};
 
@@ -75,7 +75,7 @@ fn enter(
     if before == Some(record) && found.promotions.as_ref().is_ok_and(|all| all.of(record).is_some()) {
         return Ok(());
     }
-    let facts = Facts {
+    let facts = PromotionFacts {
         at,
         seen_promoted: cx.notes.load().history.seen_promoted,
         handovers: promotion_history::announced_handover(cx.cluster(), deadline)?,
@@ -102,7 +102,7 @@ pub fn add_wait_for_address(cx: &Context) {
 /// Returns false while the address has not started.
 fn amend(cx: &Context, deadline: Deadline) -> Result<bool, ClusterError> {
     let (cluster, cib) = (cx.cluster(), Cib::query(deadline)?);
-    let own = cib.durable(cluster)?.record.filter(|record| cx.node.name().is_ok_and(|own| own == record.primary));
+    let own = cib.records(cluster)?.record.filter(|record| cx.node.name().is_ok_and(|own| own == record.primary));
     let Some((record, definition)) = own.zip(cib.definition(cluster.resource())) else { return Ok(true) };
     let Some(reachable) = promotion_history::followers_started(&cib, &definition, &record.primary) else {
         return Ok(false);

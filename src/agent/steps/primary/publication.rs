@@ -14,14 +14,14 @@ use crate::instance::server::{archiver, standbys};
 use crate::instance::wal::timelines;
 use crate::instance::{Sending, Session};
 use crate::policy::archive::ArchiveMode;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::standby::lag::{Lag, to_publish};
 use crate::sys::{Deadline, Running};
 use crate::types::{Failure, Record, Stored, Timeline};
 
 /// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
 /// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
-pub fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
+pub fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Records>, deadline: Deadline) {
     promotion_history::call_off_handover(cx);
     if cx.notes.load().published.timeline == Some(timeline.0) {
         return;
@@ -36,7 +36,7 @@ pub fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Durable>,
     }
 }
 
-fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
+fn write_record(cx: &Context, timeline: Timeline, read: Option<Records>, deadline: Deadline) -> Result<(), Failure> {
     let control = control::read(cx.instance(), deadline)?;
     if let Err(why) = control.rewindable() {
         log::warn!(

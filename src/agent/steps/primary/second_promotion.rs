@@ -40,7 +40,7 @@ fn raise_score(cx: &Context) -> Result<(), Failure> {
     cx.notes.change(|notes| notes.scoring.scores = None);
     scores::write(cluster, &[(own.clone(), Some(score))], *deadline)?;
     let is_noticed = (0..3).any(|_| scores::let_pacemaker_notice(cluster, &[(own.clone(), score)], *deadline));
-    is_noticed.then_some(()).ok_or_else(|| Failure::generic("its score has not reached the configuration"))
+    is_noticed.ok_or_else(|| Failure::generic("its score has not reached the configuration"))
 }
 
 /// In `promote`: no later election may count these votes. If this fails, each standby withdraws its own afterwards.

@@ -12,7 +12,7 @@ use crate::agent::context::Context;
 use crate::agent::timer::Timer;
 use crate::cluster::members;
 use crate::instance::Session;
-use crate::instance::handshake::{BRIEF, PATIENT, is_accepted};
+use crate::instance::handshake::{BRIEF, FOR_A_LOST_PACKET, is_accepted};
 use crate::instance::server::{standbys, upstream};
 use crate::policy::reachability::Unreached;
 use crate::policy::standby::follow::address;
@@ -30,7 +30,7 @@ pub fn try_ports(cx: &Context, role: Role, session: Option<&Session>, every: Dur
     let (before, now) = (cx.notes.load().reachability, Timer::now());
     let is_primary = role == Role::Primary;
     let is_due = before.due.is_due() || before.is_primary != is_primary;
-    if !is_due || cx.deadline().remaining() < PATIENT * 4 {
+    if !is_due || cx.deadline().remaining() < FOR_A_LOST_PACKET * 4 {
         return;
     }
     let found = match session {
@@ -57,7 +57,7 @@ pub fn examine_successor(cx: &Context, session: &Session, successor: &NodeName) 
     }
     // A standby that is alive replies to new WAL.
     let _ = standbys::write_a_record(session, limit(cx));
-    std::thread::sleep(PATIENT);
+    std::thread::sleep(FOR_A_LOST_PACKET);
     let Some(mut second) = try_standbys(cx, session, &first) else { return false };
     // A primary that is stopped in any case would only be left without a successor.
     let can_stay = !cx.notes.load().transition.is_stop_planned();
@@ -106,8 +106,8 @@ fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
     }
     let port = port.parse().ok()?;
     let hosts: Vec<_> = conninfo.get("hostaddr").or(conninfo.get("host"))?.split(',').collect();
-    let fails = |patience| {
-        let answers = each_concurrently(&hosts, |host| is_accepted(host, port, patience));
+    let fails = |time_limit| {
+        let answers = each_concurrently(&hosts, |host| is_accepted(host, port, time_limit));
         answers.iter().all(|answer| *answer == Some(false))
     };
     let mut found = ReachabilityNotes { has_upstream_failed: fails(BRIEF), ..Default::default() };
@@ -121,7 +121,8 @@ fn try_upstream(cx: &Context, session: &Session, before: &ReachabilityNotes) -> 
         return Some(ReachabilityNotes { unreached: before.unreached.clone(), ..found });
     }
     if let [primary] = &promoted[..] {
-        let (fails_again, unreached) = concurrently(|| fails(PATIENT), || unreached_among(cx, &promoted, port));
+        let (fails_again, unreached) =
+            concurrently(|| fails(FOR_A_LOST_PACKET), || unreached_among(cx, &promoted, port));
         if fails_again {
             found.unreached.push(Unreached {
                 node: primary.clone(),
@@ -156,7 +157,8 @@ fn unreached_among(cx: &Context, nodes: &[NodeName], port: u16) -> Vec<NodeName>
         return Vec::new();
     }
     let Ok(addresses) = members::addresses(cx.cluster(), limit(cx)) else { return Vec::new() };
-    let answers = each_concurrently(nodes, |node| is_accepted(address(node, &addresses.of_nodes), port, PATIENT));
+    let answers =
+        each_concurrently(nodes, |node| is_accepted(address(node, &addresses.of_nodes), port, FOR_A_LOST_PACKET));
     nodes.iter().zip(answers).filter(|(_, answer)| *answer == Some(false)).map(|(node, _)| node.clone()).collect()
 }
 

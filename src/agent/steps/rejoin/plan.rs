@@ -75,10 +75,11 @@ pub(super) fn resumed(cx: &Context, plan: Plan, primary: Option<&Record>) -> Res
     // A complete copy is moved into place without any primary.
     let Some(primary) = primary else { return Ok(plan) };
     let now = to_follow(cx, primary)?;
-    if let Some(before) = plan.work.primary() {
-        if before.node != now.node && !before.node.is_empty() {
-            log::info!("{} from {} now instead of {}", doing(&plan.work), now.node, before.node);
-        }
+    if let Some(before) = plan.work.primary()
+        && before.node != now.node
+        && !before.node.is_empty()
+    {
+        log::info!("{} from {} now instead of {}", doing(&plan.work), now.node, before.node);
     }
     Ok(plan.with_primary(now))
 }

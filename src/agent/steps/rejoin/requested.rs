@@ -19,7 +19,7 @@ use crate::policy::rejoin::attempt::{self, Attempt};
 use crate::policy::rejoin::discard::{Disposal, is_aside};
 use crate::policy::rejoin::marker::Stage;
 use crate::policy::rejoin::plan::{OldDirectory, Plan, Purpose, Work};
-use crate::policy::rejoin::requested::{Facts, permit};
+use crate::policy::rejoin::requested::{RequestFacts, permit};
 use crate::policy::rejoin::shown::condition_of;
 use crate::policy::standby::follow::address;
 use crate::survey::node::ONE_LOOK;
@@ -63,7 +63,7 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Plan, Failure> {
     let look = cx.deadline().at_most(ONE_LOOK);
     let system = control::read(cx.instance(), look).ok().map(|control| control.system);
     let is_unidentified = system.is_none() && (look.has_passed() || holds_something_else(cx));
-    let facts = Facts {
+    let facts = RequestFacts {
         is_primary: may_take_writes(cx) || is_promoted(cx, &own, primary.as_ref())?,
         primary: primary.as_ref(),
         system,
@@ -75,7 +75,7 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Plan, Failure> {
         is_at_work: supervisor::is_at_work(cx.instance()),
         standby: standby.map(|node| (node, *node != own && streams(node))),
         is_synchronous: sync::mode::of(cx)? != SyncMode::Off
-            || safety_records::read(cluster, cx.deadline())?.claim != Recorded::Absent,
+            || safety_records::read(cluster, cx.deadline())?.sync_record != Recorded::Absent,
     };
     let verdict = permit(facts);
     log::debug!("verdict on the requested clone: {verdict:?}, from {facts:?}");
@@ -165,7 +165,7 @@ fn set_to_work(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure>
 
 /// Waits until the worker has checked its source and the space. Fails if the request is over by then.
 fn await_checks(cx: &Context) -> Result<(), Failure> {
-    let patience = cx.deadline().at_most(CHECKS.min(cx.deadline().remaining() / 2));
+    let time_limit = cx.deadline().at_most(CHECKS.min(cx.deadline().remaining() / 2));
     let mut pace = Pace::up_to(Duration::from_millis(50));
     loop {
         match supervisor::stage(cx.instance())? {
@@ -178,7 +178,7 @@ fn await_checks(cx: &Context) -> Result<(), Failure> {
                     return Err(Failure::generic(why));
                 }
                 // No failure and no lock: the worker has not begun yet.
-                if pace.step(patience) {
+                if pace.step(time_limit) {
                     continue;
                 }
                 if !plan.work.is_untouched() {
@@ -188,7 +188,7 @@ fn await_checks(cx: &Context) -> Result<(), Failure> {
                 return Err(Failure::generic("the worker did not begin in time; see the system log"));
             }
             Stage::UnderWay(plan) if plan.work.is_clone_before_copy() => {
-                if !pace.step(patience) {
+                if !pace.step(time_limit) {
                     return Ok(());
                 }
             }

@@ -36,7 +36,7 @@ pub(super) fn start(cx: &Context, plan: &Plan) -> Result<(), Failure> {
     start_with(cx, plan, Disposal::KeepAside)
 }
 
-/// The same, with what an administrator wishes for the old data.
+/// Like `start`, with what an administrator wishes for the old data.
 pub(super) fn start_with(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     // The worker removes old kept directories, and as the system user it cannot see who else works in one.
     let plan = Plan { worked_in: supervisor::kept_and_worked_in(cx.instance()), ..plan.clone() };
@@ -65,14 +65,14 @@ pub(super) fn run(cx: &Context, plan: &Plan) -> Result<Awaited, Failure> {
 /// Until the worker has its lock, the rejoin looks interrupted. Only the count of failures tells that from a worker
 /// that has failed already.
 fn await_beginning(cx: &Context, plan: &Plan) -> Result<(), Failure> {
-    let patience = cx.deadline().at_most(BEGINS);
+    let time_limit = cx.deadline().at_most(BEGINS);
     let mut pace = Pace::up_to(Duration::from_millis(50));
     loop {
         let Stage::Interrupted(now) = supervisor::stage(cx.instance())? else { return Ok(()) };
         if now.failures.count != plan.failures.count {
             return Ok(());
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Ok(());
         }
     }
@@ -80,7 +80,7 @@ fn await_beginning(cx: &Context, plan: &Plan) -> Result<(), Failure> {
 
 /// Waits a while for the worker. A third of the action's time is left for the start of the server.
 pub(super) fn await_end(cx: &Context, plan: &Plan) -> Result<Awaited, Failure> {
-    let patience = cx.deadline().at_most(RETURN.min(cx.deadline().remaining() * 2 / 3));
+    let time_limit = cx.deadline().at_most(RETURN.min(cx.deadline().remaining() * 2 / 3));
     let mut pace = Pace::up_to(Duration::from_millis(100));
     loop {
         match supervisor::stage(cx.instance())? {
@@ -93,7 +93,7 @@ pub(super) fn await_end(cx: &Context, plan: &Plan) -> Result<Awaited, Failure> {
                 return Ok(Awaited::Unfinished);
             }
             Stage::UnderWay(now) => {
-                if !pace.step(patience) {
+                if !pace.step(time_limit) {
                     log::info!("{} continues in the background; the instance joins when it is done", activity_of(&now));
                     return Ok(Awaited::Unfinished);
                 }

@@ -18,7 +18,7 @@ use crate::policy::lifecycle::overrides::{Archive, abandoned_timeline};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::rejoin::standing::Trouble;
 use crate::policy::standby::lag::NEGLIGIBLE;
-use crate::policy::standby::remedy::{Comparison, Facts, Occasion};
+use crate::policy::standby::remedy::{Comparison, Occasion, RemedyFacts};
 use crate::policy::standby::standby_health::Stall;
 use crate::types::{Failure, Lsn, NodeName, Record, Timeline};
 
@@ -28,7 +28,7 @@ pub(super) const INQUIRY: Duration = Duration::from_secs(5);
 /// The facts for the decision, and what the remedies need besides.
 #[derive(Debug, Default)]
 pub(super) struct Found<'a> {
-    pub(super) facts: Facts<'a>,
+    pub(super) facts: RemedyFacts<'a>,
     pub(super) primary: Option<NodeName>,
     /// What keeps the standby from following, and the record of the primary that it was compared with.
     pub(super) trouble: Option<(Trouble, Record)>,
@@ -39,12 +39,12 @@ pub(super) struct Found<'a> {
 
 impl<'a> Found<'a> {
     fn new(cx: &'a Context, occasion: Occasion) -> Self {
-        let facts = Facts {
+        let facts = RemedyFacts {
             occasion,
             overrides: processes::overrides(cx.instance()),
             age: progress::age(cx.instance()),
             start_opts: &cx.request.parameters.start_opts,
-            ..Facts::default()
+            ..RemedyFacts::default()
         };
         Found { facts, ..Found::default() }
     }
@@ -110,10 +110,10 @@ pub(super) fn of_closed_server(cx: &Context) -> Found<'_> {
     // A slow archive delivers the foreign history only after the start has returned.
     found.facts.misses_checkpoint_of = relaunch::misses_checkpoint(cx);
     found.facts.has_replayed = found.facts.overrides.is_some() && cx.positions().is_replayed_but_closed();
-    if found.facts.has_replayed {
-        if let Some(primary) = cx.primaries().published(cx.deadline().at_most(INQUIRY)).or_warn(None) {
-            found.set_primary(&primary.primary, primary.history.last().timeline);
-        }
+    if found.facts.has_replayed
+        && let Some(primary) = cx.primaries().published(cx.deadline().at_most(INQUIRY)).or_warn(None)
+    {
+        found.set_primary(&primary.primary, primary.history.last().timeline);
     }
     found
 }

@@ -7,22 +7,22 @@ use crate::agent::fallback::Fallback;
 use crate::agent::steps::report::CALL;
 use crate::instance::process::marks::{self, Mark};
 use crate::instance::{Following, Session};
-use crate::policy::standby::standby_health::{Course, Facts, Health, Stall, judge};
+use crate::policy::standby::standby_health::{Health, HealthFacts, Stall, TimelineRelation, judge};
 use crate::survey::standby_health;
 use crate::sys::ms_since_boot;
 
 /// Judges this standby, and notes its progress for the next monitor.
-pub fn track(cx: &Context, session: &Session, following: &Following) -> (Health, Course) {
+pub fn track(cx: &Context, session: &Session, following: &Following) -> (Health, TimelineRelation) {
     let (before, deadline) = (cx.notes.load().replay.progress, cx.deadline().at_most(CALL));
     let now = ms_since_boot();
     let (hold, progress) = standby_health::replay(cx.instance(), session, following, before, deadline);
     let idle = progress.map(|progress| progress.idle(now));
     cx.notes.change(|notes| notes.replay.progress = progress);
-    let facts = Facts { course: course(cx, following), hold, idle };
+    let facts = HealthFacts { relation: relation(cx, following), hold, idle };
     let health = judge(facts);
     log::debug!("verdict on this standby's health: {health:?}, from {facts:?} and {following:?}");
     tell_health_checks(cx, health);
-    (health, facts.course)
+    (health, facts.relation)
 }
 
 fn tell_health_checks(cx: &Context, health: Health) {
@@ -38,14 +38,14 @@ fn tell_health_checks(cx: &Context, health: Health) {
 }
 
 /// The cluster is asked for the primary's timeline only if there is a trace of a newer one.
-fn course(cx: &Context, following: &Following) -> Course {
-    let Some(at) = standby_health::position(following) else { return Course::Same };
+fn relation(cx: &Context, following: &Following) -> TimelineRelation {
+    let Some(at) = standby_health::position(following) else { return TimelineRelation::Same };
     let may_be_another = cx.primaries().other_site().is_some()
         || cx.notes.load().election.reserved_timeline() > Some(at.timeline)
         || standby_health::newer_history(cx.instance(), at).is_some();
     if !may_be_another {
-        return Course::Same;
+        return TimelineRelation::Same;
     }
     let primary = cx.primaries().published(cx.deadline().at_most(CALL)).or_warn(None);
-    primary.map_or(Course::Same, |primary| Course::of(at, &primary.history))
+    primary.map_or(TimelineRelation::Same, |primary| TimelineRelation::of(at, &primary.history))
 }

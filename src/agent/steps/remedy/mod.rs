@@ -44,10 +44,10 @@ pub fn for_open_server(
     let found = facts::of_open_server(cx, session, following, stall, is_cut_off)?;
     let upstream = found.primary.clone().filter(|_| found.facts.comparison != Comparison::NotMade);
     let condition = apply(cx, found, Some(session), None)?;
-    if let (None, Some(primary)) = (&condition, upstream) {
-        if reconnection::end_hanging_login(cx.instance(), session, cx.deadline().at_most(INQUIRY)) {
-            log::warn!("the WAL receiver has not logged in to {primary} within a minute; starting another");
-        }
+    if let (None, Some(primary)) = (&condition, upstream)
+        && reconnection::end_hanging_login(cx.instance(), session, cx.deadline().at_most(INQUIRY))
+    {
+        log::warn!("the WAL receiver has not logged in to {primary} within a minute; starting another");
     }
     Ok(condition)
 }

@@ -35,10 +35,10 @@ pub(super) fn run(
     let occasion = found.facts.occasion;
     let is_notified = matches!(occasion, Occasion::Promotion { .. });
     // A published record outlasts its primary. A notification is itself Pacemaker's word.
-    if let (Some(primary), true) = (&found.primary, cause.needs_primary() && !is_notified) {
-        if !cx.primaries().is_promoted(primary)? {
-            return Ok(None);
-        }
+    if let (Some(primary), true) = (&found.primary, cause.needs_primary() && !is_notified)
+        && !cx.primaries().is_promoted(primary)?
+    {
+        return Ok(None);
     }
     let unpublished = match cause {
         Cause::ObsoleteOverrides(Override::OnTimeline(own)) if is_notified => {

@@ -10,11 +10,11 @@ use crate::instance::files::{control, settings};
 use crate::instance::process::{processes, progress};
 use crate::instance::wal::timelines;
 use crate::policy::election::candidacy::objection;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::lifecycle::overrides::{
     Archive, COMMANDS, Override, archive_to_act_on, may_give_up_archive, misleading, second_try,
 };
-use crate::policy::lifecycle::without_primary::{self, Absence, ArchiveUse, Course, Facts};
+use crate::policy::lifecycle::without_primary::{self, Absence, ArchiveUse, StandbyFacts, WalRelation};
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
 use crate::types::{Failure, Timeline};
@@ -27,25 +27,25 @@ pub fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> Option<O
     let deadline = cx.deadline().at_most(QUESTIONS);
     let control = control::read(cx.instance(), deadline).map_err(|e| log::warn!("{e}")).ok()?;
     let own = timelines::youngest_timeline(cx.instance(), &control);
-    let durable = cx.records().durable().known();
-    let durable = durable.as_ref();
-    let fork = durable.and_then(|durable| lineage::fork_of(cx, own, durable));
-    let facts = Facts {
+    let records = cx.record_reader().records().known();
+    let records = records.as_ref();
+    let fork = records.and_then(|records| lineage::fork_of(cx, own, records));
+    let facts = StandbyFacts {
         is_elected,
         is_fork: fork.is_some(),
         was_stopped_cleanly: control.was_stopped_cleanly(),
         is_backup: cx.instance().data_directory().join("backup_label").exists(),
         own,
-        course: course(cx, own, durable),
+        relation: relation(cx, own, records),
     };
     let mut absence = Absence::Known;
-    if let (true, Some(durable)) = (without_primary::may_hide_absence(&facts), durable) {
-        if let Err(failure) = record_absence(cx, own, durable) {
-            log::warn!("cannot record yet that this instance was absent: {failure}");
-            absence = Absence::Unrecorded;
-        }
+    if let (true, Some(records)) = (without_primary::may_hide_absence(&facts), records)
+        && let Err(failure) = record_absence(cx, own, records)
+    {
+        log::warn!("cannot record yet that this instance was absent: {failure}");
+        absence = Absence::Unrecorded;
     }
-    let is_overtaken = || is_overtaken(cx, own, durable, deadline);
+    let is_overtaken = || is_overtaken(cx, own, records, deadline);
     let overrides = without_primary::overrides(&facts, absence, is_overtaken, || archive_use(cx, deadline));
     log::debug!("verdict on a start without a primary: {overrides:?}, from {facts:?} and {absence:?}");
     if let Some(fork) = fork {
@@ -58,24 +58,24 @@ pub fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> Option<O
     overrides
 }
 
-fn course(cx: &Context, own: Timeline, durable: Option<&Durable>) -> Course {
-    let last = durable.and_then(|durable| durable.record.as_ref());
-    let Some(newer) = last.filter(|last| last.history.last().timeline > own) else { return Course::Current };
+fn relation(cx: &Context, own: Timeline, records: Option<&Records>) -> WalRelation {
+    let last = records.and_then(|records| records.record.as_ref());
+    let Some(newer) = last.filter(|last| last.history.last().timeline > own) else { return WalRelation::Current };
     match cx.comparison().of_stopped(newer).or_warn(None) {
-        None => Course::LeadsOn,
-        Some(_) => Course::Diverged,
+        None => WalRelation::LeadsOn,
+        Some(_) => WalRelation::Diverged,
     }
 }
 
-fn is_overtaken(cx: &Context, own: Timeline, durable: Option<&Durable>, deadline: Deadline) -> bool {
-    let recorded = durable.and_then(Durable::highest_timeline);
+fn is_overtaken(cx: &Context, own: Timeline, records: Option<&Records>, deadline: Deadline) -> bool {
+    let recorded = records.and_then(Records::highest_timeline);
     recorded > Some(own) || reserved::highest(cx.cluster(), deadline).is_ok_and(|it| it > Some(own))
 }
 
 /// Disqualifies this node if it was absent during the last primary's timeline.
-fn record_absence(cx: &Context, own: Timeline, durable: &Durable) -> Result<(), Failure> {
+fn record_absence(cx: &Context, own: Timeline, records: &Records) -> Result<(), Failure> {
     let deadline = cx.deadline().at_most(QUESTIONS);
-    let on_record = cx.records().on_record_for(durable, std::iter::once(own))?;
+    let on_record = cx.record_reader().on_record_for(records, std::iter::once(own))?;
     let objection = objection(&cx.node.name()?, Some(own), &on_record);
     match without_primary::absence_to_record(objection, || archive_use(cx, deadline)) {
         Some(cause) => exclusion::disqualify_self(cx, cause, deadline),

@@ -277,13 +277,13 @@ pub fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
     launch::remove_stale_pid_file(cx.instance(), cx.deadline())?;
     log::info!("starting the server again as the primary");
     let mut server = launch::spawn(cx.instance(), &[])?;
-    let patience = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(ONE_LOOK));
+    let time_limit = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(ONE_LOOK));
     let mut pace = Pace::up_to(Duration::from_millis(25));
     while !matches!(cx.node.state(), State::Running(_) | State::Restricted { .. }) {
         if server.ended().is_some() {
             return Ok(Some(launch::last_words(cx.instance(), &server)));
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Err(out_of_time(&cx.request, "the server is still starting"));
         }
     }

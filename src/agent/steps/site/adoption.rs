@@ -36,15 +36,15 @@ pub fn look_and_adopt(cx: &Context) {
 
 fn adopt(cx: &Context, site: &mut StandbySite) -> Result<(), ClusterError> {
     let Ok((_, Ok(step))) = &mut site.other else { return Ok(()) };
-    let record = match (&*step, &site.durable.record) {
+    let record = match (&*step, &site.records.record) {
         (Step::Adopt(record), _) | (Step::Follow, Some(record)) => record.clone(),
         (Step::Stream, _) | (Step::Follow, None) => return Ok(()),
     };
-    cluster::site::adopt(cx.cluster(), &record, &site.durable, cx.deadline())?;
+    cluster::site::adopt(cx.cluster(), &record, &site.records, cx.deadline())?;
     if *step != Step::Follow {
         log::info!("following the other site; the record in the cluster configuration: {record}");
     }
-    (*step, site.durable.record) = (Step::Follow, Some(record));
+    (*step, site.records.record) = (Step::Follow, Some(record));
     Ok(())
 }
 

@@ -43,7 +43,7 @@ pub fn allow_promotion(cx: &Context) -> Result<Allowed, Failure> {
     if let Some(why) = refuse_or_give_way(cx, &reading, GLANCE) {
         return Err(Failure::generic(why));
     }
-    let known = Known::of(&reading.durable);
+    let known = Known::of(&reading.records);
     let allowed = match known.left_to_other_site() {
         Some(left_to_other_site) => Allowed::Activation { left_to_other_site },
         None => Allowed::WithinSite,
@@ -66,7 +66,8 @@ pub fn lasting_refusal(cx: &Context) -> Option<String> {
     refusal(cx)
 }
 
-/// The same for a monitor that finds no primary and no score here, and so may never get as far as a promotion.
+/// Like `lasting_refusal`, for a monitor that finds no primary and no score here, and so may never get as far as a
+/// promotion.
 pub fn refusal(cx: &Context) -> Option<String> {
     if !cx.has_other_site() {
         return None;
@@ -83,13 +84,13 @@ pub fn refusal(cx: &Context) -> Option<String> {
 }
 
 /// Why nobody may be promoted. A site that the other has superseded also revokes its ticket, and so follows.
-fn refuse_or_give_way(cx: &Context, reading: &Reading, patience: Duration) -> Option<String> {
-    let Reading { definition, durable, .. } = reading;
+fn refuse_or_give_way(cx: &Context, reading: &Reading, time_limit: Duration) -> Option<String> {
+    let Reading { definition, records, .. } = reading;
     // Without the constraint, Pacemaker would promote a node at each site.
     let Some(ticket) = &reading.site.ticket else {
         return Some(format!("{UNBOUND}; add it: {}", constraint_command(&definition.resource, &definition.clone)));
     };
-    let writer = match site::second_writer(&cx.node, durable, patience) {
+    let writer = match site::second_writer(&cx.node, records, time_limit) {
         Ok(Some(writer)) => writer,
         Ok(None) => return None,
         // The loss of the other site is what an activation is for, so its silence refuses nothing.
@@ -99,7 +100,7 @@ fn refuse_or_give_way(cx: &Context, reading: &Reading, patience: Duration) -> Op
         }
     };
 
-    let known = Known::of(durable);
+    let known = Known::of(records);
     let gives_way = is_superseded(&known, &writer.server);
     log::debug!("verdict on a second writer: this site gives way: {gives_way}, from {known:?}, {writer:?}");
     let cause = format!("the other site takes writes, at {}", writer.endpoint);
@@ -122,8 +123,8 @@ pub fn two_writers(cx: &Context, every: Duration) -> Option<Condition> {
     if !is_due {
         return None;
     }
-    let Ok(durable) = cx.records().durable() else { return None };
-    let writer = match site::second_writer(&cx.node, &durable, ONE_LOOK) {
+    let Ok(records) = cx.record_reader().records() else { return None };
+    let writer = match site::second_writer(&cx.node, &records, ONE_LOOK) {
         Ok(Some(writer)) => writer,
         Ok(None) => {
             // The problem is over, so its next occurrence is logged again.

@@ -42,9 +42,9 @@ pub fn follow_and_rank(cx: &Context, session: &Session) -> Option<Condition> {
     }
     let condition = standby::check_and_repair(cx, session);
     let state = condition.as_ref().map(|condition| condition.state.clone());
-    let is_disqualified = site.durable.lacks.contains_key(&own);
+    let is_disqualified = site.records.disqualifications.contains_key(&own);
     let may_answer =
-        position.is_none_or(|ours| Known::of(&site.durable).may_answer_for_site(ours.timeline, is_disqualified));
+        position.is_none_or(|ours| Known::of(&site.records).may_answer_for_site(ours.timeline, is_disqualified));
     set_score(cx, site, |leader| match site.is_led_by(&own) {
         _ if state.as_ref().is_some_and(is_unfit) || !may_answer => Part::Unfit,
         true if position.is_some_and(|ours| is_overtaken(cx, site, &own, ours)) => Part::Overtaken,
@@ -92,12 +92,12 @@ fn report_and_reinstate(cx: &Context, site: &StandbySite, own: &NodeName, ours: 
     let Ok((other, verdict)) = &site.other else { return Ok(()) };
     let (role, theirs) = (other.server.role, other.server.position);
     // What a standby there has says nothing about the last primary there, so that one's report stays.
-    if role == Role::Standby && verdict.is_ok() && Known::of(&site.durable).own().is_none() {
+    if role == Role::Standby && verdict.is_ok() && Known::of(&site.records).own().is_none() {
         return Ok(());
     }
     let heard = verdict.is_ok().then(|| Heard { at: now().into(), role, theirs, ours });
     cluster::site::publish_heard(cluster, heard.as_ref(), deadline)?;
-    if site.followed().is_some() && is_near(ours, theirs) && site.durable.lacks.contains_key(own) {
+    if site.followed().is_some() && is_near(ours, theirs) && site.records.disqualifications.contains_key(own) {
         finish(safety_records::begin_writing_disqualification(cluster, own, None), deadline)?;
         log::info!("{own} has caught up with the other site: it may be promoted again");
     }
@@ -115,14 +115,14 @@ fn is_overtaken(cx: &Context, site: &StandbySite, own: &NodeName, ours: Position
 /// `part` is given the standby leader's score.
 fn set_score(cx: &Context, site: &StandbySite, part: impl FnOnce(Option<Score>) -> Part) {
     let set = || {
-        let (own, scores) = (cx.node.name()?, cx.records().scores()?);
+        let (own, scores) = (cx.node.name()?, cx.record_reader().scores()?);
         let before = scores.get(&own).copied();
         let part = part(site.leader.as_ref().and_then(|(leader, _)| scores.get(leader).copied()));
         let wanted = score(part, before);
         log::debug!("verdict on the score at a standby site: {wanted}, from {part:?}, {scores:?}");
         if !before.is_some_and(Score::allows_promotion) && !cx.directory().is_being_rebuilt() {
             // The new score may not keep this node from an election, so any doubt about it has to be on record.
-            exclusion::settle_objection(cx, &own, &site.durable, cx.deadline())?;
+            exclusion::settle_objection(cx, &own, &site.records, cx.deadline())?;
         }
         if before == Some(wanted) {
             return Ok(());

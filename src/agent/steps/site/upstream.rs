@@ -46,14 +46,14 @@ pub fn leave_other_site(cx: &Context, session: &Session) {
     }
 }
 
-/// The same for a monitor, if this is known to be the active site.
+/// Like `leave_other_site`, for a monitor, if this is known to be the active site.
 pub fn leave_if_activated(cx: &Context, session: &Session) {
     if matches!(cx.site.get(), Some(Site::Active)) {
         leave_other_site(cx, session);
     }
 }
 
-/// The same before a vote, which assumes that no more WAL enters the cluster.
+/// Like `leave_if_activated`, before a vote, which assumes that no more WAL enters the cluster.
 pub fn leave_before_vote(cx: &Context) {
     if cx.has_other_site() {
         let session = connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK));

@@ -34,10 +34,10 @@ fn end_dead_among(cx: &Context, session: &Session, is_suspect: fn(&SlotSender) -
         }
     }
     // After the first signal, a sender may block while it sends its last message.
-    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(EXITING));
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(EXITING));
     while !dead.is_empty() {
         dead.iter().for_each(|pid| processes::terminate(cx.instance(), *pid));
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return;
         }
         dead.retain(|pid| !procfs::is_gone(*pid));

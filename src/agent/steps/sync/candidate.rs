@@ -1,4 +1,4 @@
-//! A standby's setting. It has no effect until the promotion, and must then keep the record's claim from the first commit.
+//! A standby's setting. It has no effect until the promotion, and must then keep the record true from the first commit.
 //!
 //! It is the one that a failover needs, since by then a mistake in the files may keep the server from taking another.
 //! So it leaves out the primary, which could return with WAL beyond the fork, and confirm commits that it lacks.
@@ -73,12 +73,12 @@ fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline
     let present = orders::look(cx, Some(session), deadline).map_err(problem)?.setting().unwrap_or(StandbyNames::NONE);
     let is_due = || cx.notes.restart_if_due(|notes| &mut notes.standby_names.record_read, BETWEEN_LOOKS);
     if present.count == 0 || is_due() {
-        let durable = safety_records::read(cx.cluster(), deadline).map_err(problem)?;
-        let known = Known::of(&durable);
-        let mut voters: Nodes = durable.nodes.iter().chain(&durable.remote).cloned().collect();
+        let records = safety_records::read(cx.cluster(), deadline).map_err(problem)?;
+        let known = Known::of(&records);
+        let mut voters: Nodes = records.nodes.iter().chain(&records.remote).cloned().collect();
         if cx.is_candidate() {
             voters = cx.request.notification.present_at_promotion().into_iter().collect();
-        } else if let Some(record) = &durable.record {
+        } else if let Some(record) = &records.record {
             voters.remove(&record.primary);
         }
         let names = while_standby(wanted_setting(cx, &cx.node.name().map_err(problem)?, &known, Some(wish), &voters));

@@ -46,11 +46,11 @@ pub fn attach_late(cx: &Context, session: &Session) {
     candidate.iter().for_each(|candidate| attach(cx, Some(session), candidate, Duration::ZERO));
 }
 
-fn attach(cx: &Context, session: Option<&Session>, candidate: &NodeName, patience: Duration) {
+fn attach(cx: &Context, session: Option<&Session>, candidate: &NodeName, time_limit: Duration) {
     let Some(own) = wish(cx).and_then(|_| cx.node.name().ok()).filter(|own| own != candidate) else { return };
     let is_notified = cx.request.notification.promote.contains(candidate);
-    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(patience));
-    while let Ok(ballots) = cx.records().ballots() {
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(time_limit));
+    while let Ok(ballots) = cx.record_reader().ballots() {
         let (ours, theirs) = (vote_of(&own, &ballots), vote_of(candidate, &ballots));
         if attaches(&ours, &theirs) {
             follow::follow_candidate(cx, candidate);
@@ -64,7 +64,7 @@ fn attach(cx: &Context, session: Option<&Session>, candidate: &NodeName, patienc
         if ours.reach().is_none() || theirs != Vote::Silent {
             return;
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             let served = is_notified.then(|| served_by(cx, candidate)).flatten();
             if served.is_some_and(|theirs| attaches(&ours, &Vote::At(theirs.into()))) {
                 follow::follow_candidate(cx, candidate);
@@ -99,18 +99,18 @@ pub fn await_enough(
     session: Option<&Session>,
     deadline: Deadline,
 ) -> Result<(), Failure> {
-    let Some((wish, claim)) = wish(cx).zip(grounds.claim.as_ref()) else { return Ok(()) };
+    let Some((wish, sync_record)) = wish(cx).zip(grounds.sync_record.as_ref()) else { return Ok(()) };
     let ours = grounds.ours;
     let votes = others_among(round.candidate, round.among, round.ballots);
     let oldest = || standbys::oldest_wal(session?, deadline.at_most(ONE_LOOK)).ok()?;
-    let among = |votes: &[(NodeName, Vote)]| gate(claim, ours, votes, oldest);
+    let among = |votes: &[(NodeName, Vote)]| gate(sync_record, ours, votes, oldest);
     let found = zones::refresh(cx).map_or_else(|| among(&votes), |zones| zones.gate(round.candidate, &votes, among));
     let (lack, refuses) = match found {
         target::Gate::Open => return Ok(()),
         target::Gate::Unattainable => ("too few standbys can fetch it now".to_owned(), false),
         target::Gate::Awaits(needed, nodes) => {
-            let patience = if wish.is_strict { deadline } else { deadline.at_most(FETCHING) };
-            match await_holders(cx, (needed, &nodes), ours, session, patience) {
+            let time_limit = if wish.is_strict { deadline } else { deadline.at_most(FETCHING) };
+            match await_holders(cx, (needed, &nodes), ours, session, time_limit) {
                 Ok(true) => return Ok(()),
                 Ok(false) => (format!("{} did not fetch it in time", listed(&nodes, ", ")), wish.is_strict),
                 // A server that accepts no connections sends no WAL either, however long it is given.
@@ -135,7 +135,7 @@ fn await_holders(
     (needed, nodes): (usize, &[NodeName]),
     ours: Position,
     mut session: Option<&Session>,
-    patience: Deadline,
+    time_limit: Deadline,
 ) -> Result<bool, SqlError> {
     let (mut pace, mut has_answered) = (Pace::up_to(Duration::from_millis(50)), session.is_some());
     loop {
@@ -145,7 +145,7 @@ fn await_holders(
             Err(_) if has_answered => session = None,
             Err(error) => return Err(error),
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Ok(false);
         }
     }

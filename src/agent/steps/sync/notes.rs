@@ -11,10 +11,10 @@ use crate::agent::event::Event;
 use crate::agent::steps::server::notes::Postmaster;
 use crate::agent::timer::Timer;
 use crate::ocf::Operation;
-use crate::policy::election::durable::Durable;
+use crate::policy::election::records::Records;
 use crate::policy::sync::memory::Memory;
 use crate::sys::ms_since_boot;
-use crate::types::{Claim, NodeName, Position};
+use crate::types::{NodeName, Position, SyncRecord};
 
 /// What this node knows of the commits that have waited on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,12 +38,12 @@ impl SyncNotes {
     }
 
     /// See [`Memory::begin_anew`].
-    pub fn begin_anew(&mut self, ours: Position, claim: Option<&Claim>, was_last_primary: bool) {
-        self.memory.begin_anew(ours, claim, was_last_primary);
+    pub fn begin_anew(&mut self, ours: Position, sync_record: Option<&SyncRecord>, was_last_primary: bool) {
+        self.memory.begin_anew(ours, sync_record, was_last_primary);
     }
 
     /// Takes in the records, which a monitor has read for another reason.
-    pub fn note_records(&mut self, records: &Durable) {
+    pub fn note_records(&mut self, records: &Records) {
         self.memory.refresh(records);
     }
 

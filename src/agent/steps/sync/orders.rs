@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::agent::context::Context;
 use crate::agent::steps::follow::{Problem, problem};
-use crate::cluster::claim;
+use crate::cluster::sync_record;
 use crate::instance::files::auto_conf;
 use crate::instance::process::processes;
 use crate::instance::process::progress;
@@ -15,7 +15,7 @@ use crate::policy::sync::guards::obstacle;
 use crate::policy::sync::sending::{Look, Sender};
 use crate::survey;
 use crate::sys::{Deadline, Pace};
-use crate::types::{Claim, NodeName, Nodes, Recorded, StandbyNames, SystemId};
+use crate::types::{NodeName, Nodes, Recorded, StandbyNames, SyncRecord, SystemId};
 
 /// How long one attempt at a confirmation may take.
 const CONFIRMING: Duration = Duration::from_secs(2);
@@ -34,17 +34,23 @@ pub(super) const UNREAD: &str = "the checkpointer has not read synchronous_stand
     busy with a checkpoint, or suspended";
 
 /// Writes the record.
-pub(super) fn record(cx: &Context, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), Problem> {
+pub(super) fn record(
+    cx: &Context,
+    system: SystemId,
+    sync_record: &SyncRecord,
+    deadline: Deadline,
+) -> Result<(), Problem> {
     require_safe_partition(cx, deadline)?;
-    claim::write(cx.cluster(), system, claim, deadline).map_err(|e| format!("cannot write the record: {e}"))?;
-    log::info!("the record of synchronous commits is now {claim}");
+    sync_record::write(cx.cluster(), system, sync_record, deadline)
+        .map_err(|e| format!("cannot write the record: {e}"))?;
+    log::info!("the record of synchronous commits is now {sync_record}");
     Ok(())
 }
 
 /// Removes the record.
 pub(super) fn remove_record(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
     require_safe_partition(cx, deadline)?;
-    claim::remove(cx.cluster(), deadline).map_err(|e| format!("cannot remove the record: {e}"))?;
+    sync_record::remove(cx.cluster(), deadline).map_err(|e| format!("cannot remove the record: {e}"))?;
     log::info!("removed the record of synchronous commits");
     Ok(())
 }
@@ -52,7 +58,7 @@ pub(super) fn remove_record(cx: &Context, deadline: Deadline) -> Result<(), Prob
 /// Fails unless a primary may change its setting on the strength of this record. An earlier action may have written
 /// it just as the node was cut off. It also gives Pacemaker a moment to save it, but no disk keeps commits waiting.
 pub(super) fn require_lasting(cx: &Context, recorded: &Recorded, deadline: Deadline) -> Result<(), Problem> {
-    if !claim::await_on_disk(cx.cluster(), recorded, deadline.at_most(SAVING)) {
+    if !sync_record::await_on_disk(cx.cluster(), recorded, deadline.at_most(SAVING)) {
         log::warn!(
             "Pacemaker has not saved the record of synchronous commits yet, and a loss of power on all nodes would undo it; check the disk of its CIB"
         );
@@ -63,7 +69,7 @@ pub(super) fn require_lasting(cx: &Context, recorded: &Recorded, deadline: Deadl
 /// The ring comes first: the membership is up to date only if that answers.
 fn require_safe_partition(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
     let own = cx.node.name().map_err(problem)?;
-    if !claim::ring_answers(cx.cluster(), &own, deadline).map_err(problem)? {
+    if !sync_record::ring_answers(cx.cluster(), &own, deadline).map_err(problem)? {
         return Err("Corosync delivers no messages; a node may have been lost".to_owned());
     }
     obstacle(&survey::sync::membership(&cx.node, deadline).map_err(problem)?).map_or(Ok(()), |it| Err(problem(it)))
@@ -74,7 +80,7 @@ pub(super) fn set(cx: &Context, names: &StandbyNames, deadline: Deadline) -> Res
     set_after(cx, None, names, deadline)
 }
 
-/// The same, with less work if a session has just looked at the server.
+/// Like `set`, with less work if a session has just looked at the server.
 pub(super) fn set_after(
     cx: &Context,
     look: Option<(&Session, &Look)>,
@@ -132,19 +138,19 @@ pub(super) fn look(cx: &Context, session: Option<&Session>, deadline: Deadline) 
 
 /// Ends the senders of these nodes' dead connections, and returns a later look. New WAL shows which of two is alive.
 pub(super) fn end_dead_senders(cx: &Context, mut look: Look, nodes: &[NodeName], deadline: Deadline) -> Look {
-    let (mut pace, mut patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
+    let (mut pace, mut time_limit) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
     let mut ended = None;
     while look.has_twins(nodes) {
         for Sender { pid, name, .. } in look.superseded(nodes) {
             if ended.is_none() {
-                patience = deadline.at_most(patience.remaining().max(EXITING));
+                time_limit = deadline.at_most(time_limit.remaining().max(EXITING));
             }
             if ended.replace(*pid) != Some(*pid) {
                 log::info!("{name} has connected anew; terminating its former WAL sender, process {pid}");
             }
             processes::terminate(cx.instance(), *pid);
         }
-        let later = pace.step(patience).then(|| sync::write_barrier(cx.instance(), patience).ok());
+        let later = pace.step(time_limit).then(|| sync::write_barrier(cx.instance(), time_limit).ok());
         let Some(later) = later.flatten() else { break };
         look = later;
     }
@@ -159,8 +165,8 @@ pub(super) fn forget_checkpointer(cx: &Context) {
 /// The nodes that hold every commit acknowledged so far, with the proof that no other setting than this one
 /// acknowledges any from now on.
 pub(super) fn confirm(cx: &Context, setting: &StandbyNames, deadline: Deadline) -> Result<Nodes, Problem> {
-    let (instance, patience) = (cx.instance(), deadline.at_most(CONFIRMING));
-    require_waiting_commits(cx, patience)?;
+    let (instance, time_limit) = (cx.instance(), deadline.at_most(CONFIRMING));
+    require_waiting_commits(cx, time_limit)?;
     let barrier = sync::write_barrier(instance, deadline).map_err(problem)?;
     let mut pace = Pace::up_to(Duration::from_millis(100));
     loop {
@@ -170,7 +176,7 @@ pub(super) fn confirm(cx: &Context, setting: &StandbyNames, deadline: Deadline) 
             nodes.insert(cx.node.name().map_err(problem)?);
             return Ok(nodes);
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Err("the standbys have yet to confirm the setting".to_owned());
         }
     }

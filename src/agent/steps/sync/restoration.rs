@@ -3,28 +3,30 @@
 
 use super::mode;
 use crate::agent::context::Context;
-use crate::cluster::{ClusterError, claim, members, safety_records};
-use crate::policy::election::durable::Durable;
+use crate::cluster::{ClusterError, members, safety_records, sync_record};
+use crate::policy::election::records::Records;
 use crate::policy::sync::rollback::Found;
 use crate::sys::Deadline;
 use crate::types::Role;
 
 /// Reads what is on record, and restores the record of synchronous commits if needed. A primary also renews its copy, or
 /// under `sync=off` removes a copy that has outlasted the record.
-pub fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Durable, ClusterError> {
-    let (durable, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
+pub fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Records, ClusterError> {
+    let (records, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
     let maintained = match (role, mode::wish(cx)) {
-        (Role::Primary, Ok(Some(_))) if durable.claim.claim().is_some() => restore(cx, &found, true, deadline),
-        (Role::Primary, Ok(None)) if found.is_left_over() => claim::remove(cx.cluster(), deadline),
+        (Role::Primary, Ok(Some(_))) if records.sync_record.sync_record().is_some() => {
+            restore(cx, &found, true, deadline)
+        }
+        (Role::Primary, Ok(None)) if found.is_left_over() => sync_record::remove(cx.cluster(), deadline),
         _ if !found.is_intact() => restore(cx, &found, false, deadline),
         _ => Ok(()),
     };
     maintained.unwrap_or_else(|error| log::warn!("cannot renew the record of synchronous commits: {error}"));
-    Ok(durable)
+    Ok(records)
 }
 
 fn restore(cx: &Context, found: &Found, renews: bool, deadline: Deadline) -> Result<(), ClusterError> {
-    let epoch = claim::admin_epoch(deadline)?;
+    let epoch = sync_record::admin_epoch(deadline)?;
     let due = |found: &Found| found.replacement(epoch).or(found.uncopied(epoch).filter(|_| renews));
     // A write without quorum could make this copy of the configuration win against the majority's.
     if due(found).is_none() || !members::has_quorum(deadline)? {
@@ -32,12 +34,12 @@ fn restore(cx: &Context, found: &Found, renews: bool, deadline: Deadline) -> Res
     }
     // Read again after `admin_epoch`, so that a write in between has this one refused.
     let (_, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
-    let Some((system, claim)) = due(&found) else { return Ok(()) };
-    claim::write_at(cx.cluster(), epoch, system, &claim, deadline)?;
+    let Some((system, sync_record)) = due(&found) else { return Ok(()) };
+    sync_record::write_at(cx.cluster(), epoch, system, &sync_record, deadline)?;
     if found.replacement(epoch).is_some() {
         log::warn!(
             "the record of synchronous commits may have been rolled back or erased with the configuration; restored it \
-             as {claim}; see pgbaton-configuration-management(7)"
+             as {sync_record}; see pgbaton-configuration-management(7)"
         );
     }
     Ok(())

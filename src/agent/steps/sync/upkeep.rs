@@ -22,7 +22,7 @@ use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance};
 use crate::policy::sync::guards::covers;
 use crate::policy::sync::memory::Memory;
 use crate::policy::sync::next::Step;
-use crate::policy::sync::plan::{Facts, Occasion, Plan, plan};
+use crate::policy::sync::plan::{Occasion, Plan, SyncFacts, plan};
 use crate::policy::sync::sending::{Look, has_lasted};
 use crate::policy::sync::standbys::{IdentityAnswer, Out};
 use crate::policy::sync::target::{Known, Wish};
@@ -31,7 +31,7 @@ use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::repeats::NEWS;
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
-use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SystemId};
+use crate::types::{Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SyncRecord, SystemId};
 
 /// The part of an action's time that the steps may take; while commits wait, each of them.
 const TIME: Duration = Duration::from_secs(4);
@@ -71,8 +71,17 @@ impl Run {
             log::warn!(target: NEWS, "{cancelled}: visible, and on {} alone until a standby has them", self.own);
         }
         let Run { own, wish, occasion, memory, look, confirmed, .. } = &*self;
-        let facts =
-            Facts { own, wish, occasion: *occasion, look, memory, known, running, confirmed: confirmed.as_ref(), now };
+        let facts = SyncFacts {
+            own,
+            wish,
+            occasion: *occasion,
+            look,
+            memory,
+            known,
+            running,
+            confirmed: confirmed.as_ref(),
+            now,
+        };
         let verdict = plan(facts);
         log::debug!("verdict on synchronous commits: {verdict:?}, from {facts:?}");
         verdict
@@ -95,14 +104,17 @@ pub fn on_monitor(cx: &Context, session: &Session, plain: Option<Condition>) -> 
 fn with_zones(cx: &Context, outcome: &Outcome, condition: Condition) -> Condition {
     let complaint = zone_complaint(cx, outcome);
     let mut state = condition.state.clone();
-    if complaint.is_some() && !outcome.commits_wait() && outcome.claim.as_ref().is_some_and(|claim| claim.copies > 1) {
+    if complaint.is_some()
+        && !outcome.commits_wait()
+        && outcome.sync_record.as_ref().is_some_and(|sync_record| sync_record.copies > 1)
+    {
         state = state.with(Remark::OneZone);
     }
     Condition::new(condition.role, state, joined(complaint, condition.degraded))
 }
 
 fn zone_complaint(cx: &Context, outcome: &Outcome) -> Option<String> {
-    zones::refresh(cx)?.complaint(&outcome.own, outcome.claim.as_ref())
+    zones::refresh(cx)?.complaint(&outcome.own, outcome.sync_record.as_ref())
 }
 
 fn joined(first: Option<String>, second: Option<String>) -> Option<String> {
@@ -126,8 +138,8 @@ pub fn on_notification(cx: &Context, occasion: Occasion) {
         && !leaving.is_empty()
     {
         // Commits wait until the checkpointer has read that, so the standby has to confirm them meanwhile.
-        let patience = cx.deadline().at_most(cx.deadline().remaining() / 2);
-        let _ = sync::await_checkpointer(cx.instance(), patience);
+        let time_limit = cx.deadline().at_most(cx.deadline().remaining() / 2);
+        let _ = sync::await_checkpointer(cx.instance(), time_limit);
     }
 }
 
@@ -151,17 +163,22 @@ pub fn prepare_handover(cx: &Context) {
     }
     let voters: Nodes = planned.present_at_promotion().into_iter().collect();
     let known = survey::sync::known(&cx.node, cx.deadline().at_most(ONE_LOOK)).known().unwrap_or_default();
-    if known.recorded.claim().is_some_and(|claim| !covers(&voters, claim)) && is_the_clusters_primary(cx) {
+    if known.recorded.sync_record().is_some_and(|sync_record| !covers(&voters, sync_record))
+        && is_the_clusters_primary(cx)
+    {
         // Only the record has the remote ones.
-        let all = known.nodes.iter().chain(known.recorded.claim().into_iter().flat_map(|claim| &claim.nodes));
+        let all = known
+            .nodes
+            .iter()
+            .chain(known.recorded.sync_record().into_iter().flat_map(|sync_record| &sync_record.nodes));
         let leaving = Vec::from_iter(all.filter(|node| !voters.contains(*node)).cloned().collect::<Nodes>());
         cx.notes.change(|notes| notes.sync.memory.handover = Some(ms_since_boot()));
-        let (mut pace, patience) = (Pace::up_to(TIME / 8), cx.deadline().at_most(cx.deadline().remaining() / 3));
+        let (mut pace, time_limit) = (Pace::up_to(TIME / 8), cx.deadline().at_most(cx.deadline().remaining() / 3));
         // No monitor runs meanwhile, so this also drops a successor that holds up commits.
         let is_unfinished = |outcome: Outcome| outcome.may_yet_be_covered(&voters);
-        while maintain_afresh(cx, Occasion::BeforeHandover, &leaving).is_some_and(is_unfinished) && pace.step(patience)
-        {
-        }
+        while maintain_afresh(cx, Occasion::BeforeHandover, &leaving).is_some_and(is_unfinished)
+            && pace.step(time_limit)
+        {}
     }
 }
 
@@ -254,7 +271,7 @@ fn run_upkeep(
         own,
         wish,
         setting: look.setting(),
-        claim: kept,
+        sync_record: kept,
         standings,
         connected,
         is_overdue,
@@ -319,14 +336,14 @@ fn ask_about_senders(cx: &Context, run: &mut Run, running: &Nodes) {
 }
 
 fn take(cx: &Context, plan: &Plan, run: &mut Run, system: SystemId, recorded: &Recorded) -> Result<(), Problem> {
-    if matches!(plan.step, Step::Record(_)) && matches!(recorded, Recorded::Claim(other, _) if *other != system) {
+    if matches!(plan.step, Step::Record(_)) && matches!(recorded, Recorded::Present(other, _) if *other != system) {
         log::warn!("the record of synchronous commits is about another database; replacing it");
     }
     match &plan.step {
         Step::Set(names) => set(cx, names, plan, run, recorded),
-        Step::Record(claim) => orders::record(cx, system, claim, run.deadline),
+        Step::Record(sync_record) => orders::record(cx, system, sync_record, run.deadline),
         Step::Retract => {
-            orders::record(cx, system, &Claim::alone(&run.own), run.deadline)?;
+            orders::record(cx, system, &SyncRecord::alone(&run.own), run.deadline)?;
             log::warn!(target: NEWS, "{}", retraction(recorded, run, plan));
             Ok(())
         }
@@ -409,11 +426,11 @@ fn check_other_settings(cx: &Context, session: &Session) -> Option<String> {
 fn retraction(recorded: &Recorded, run: &Run, plan: &Plan) -> String {
     let (own, names) = (&run.own, run.look.names.escape_debug());
     match recorded {
-        Recorded::Claim(_, claim) if plan.kept.is_some() => format!(
-            "a receiver outside of the cluster has confirmed commits in a node's name, so they may not be on {claim}"
+        Recorded::Present(_, sync_record) if plan.kept.is_some() => format!(
+            "a receiver outside of the cluster has confirmed commits in a node's name, so they may not be on {sync_record}"
         ),
-        Recorded::Claim(_, claim) => format!(
-            "synchronous_standby_names ('{names}') or the record of synchronous commits ({claim}) was changed by \
+        Recorded::Present(_, sync_record) => format!(
+            "synchronous_standby_names ('{names}') or the record of synchronous commits ({sync_record}) was changed by \
              somebody; setting both again, and commits since then may be on {own} alone; to keep a value of your \
              own, set sync=off first"
         ),

@@ -18,7 +18,7 @@ pub(super) fn refresh(cx: &Context) -> Option<Zones> {
     refresh_with_time(cx).map(|(zones, _)| zones)
 }
 
-/// The same, with when they were read.
+/// Like `refresh`, with when they were read.
 pub(super) fn refresh_with_time(cx: &Context) -> Option<(Zones, u64)> {
     let (attribute, now) = (cx.request.parameters.sync_zone.as_str(), ms_since_boot());
     let noted = match cx.notes.load().sync.memory.zones.filter(|(zones, _)| zones.attribute() == attribute) {

@@ -9,7 +9,7 @@ use crate::agent::timer::Timer;
 use crate::cluster::reports::warnings;
 use crate::instance::Session;
 use crate::policy::warnings::{Report, judge, with_other_collations};
-use crate::survey::forewarning;
+use crate::survey::own_warnings;
 use crate::sys::{Deadline, now};
 
 /// The time between two samples while something is warned of: every other monitor of a primary.
@@ -30,7 +30,7 @@ pub fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
     }
     let published = warnings::parse(&notes.text).unwrap_or_default();
     let deadline = time(cx);
-    let report = match forewarning::read(cx.instance(), session, &mut notes.certificates, deadline) {
+    let report = match own_warnings::read(cx.instance(), session, &mut notes.certificates, deadline) {
         Ok(mut readings) => {
             if let Some(server) = &mut readings.server {
                 server.archive = cx.notes.load().archiving.readings().clone();

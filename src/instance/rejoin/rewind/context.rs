@@ -15,7 +15,7 @@ use crate::sys::{Deadline, Owner};
 use crate::types::{ParsePositionError, Timeline};
 
 /// Long enough for a copy of any size; terminating the worker is the agent's business.
-pub(super) const LONG: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(super) const LONG: Duration = Duration::from_hours(168);
 pub(super) const SHORT: Duration = Duration::from_secs(60);
 
 pub(super) fn unreadable_history(error: ParsePositionError) -> String {
@@ -36,7 +36,7 @@ impl Rewind<'_> {
         self.source.ask(self.instance, &self.owner, sql, deadline)
     }
 
-    /// The same, and a failure is for an administrator to correct if it repeats while the source accepts replication
+    /// Like `ask`, and a failure is for an administrator to correct if it repeats while the source accepts replication
     /// connections. The message cannot tell that, because it is in the source's language.
     pub(super) fn ask_or_refuse(&self, sql: &str, limit: Duration, cure: &str) -> Result<String, RewindError> {
         let ask = || self.ask(sql, Deadline::after(limit));

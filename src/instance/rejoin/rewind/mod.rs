@@ -224,7 +224,7 @@ fn prepare(rewind: &Rewind<'_>, marker: &mut Marker, theirs: &SourceFiles) -> Re
 /// finds nothing to rewind or sets up a recovery that must end on it (seen with 15: "requested timeline does not
 /// contain minimum recovery point").
 fn await_checkpoint(rewind: &Rewind<'_>, timeline: Timeline) -> Result<(), String> {
-    let patience = Deadline::after(CHECKPOINT);
+    let time_limit = Deadline::after(CHECKPOINT);
     let shown = || {
         let sql = "select timeline_id from pg_control_checkpoint()";
         let shown = rewind.ask(sql, Deadline::after(SHORT))?;
@@ -234,12 +234,12 @@ fn await_checkpoint(rewind: &Rewind<'_>, timeline: Timeline) -> Result<(), Strin
         return Ok(());
     }
     log::info!("the source has made no checkpoint on timeline {timeline} yet; requesting one");
-    if let Err(error) = rewind.ask("checkpoint", patience) {
+    if let Err(error) = rewind.ask("checkpoint", time_limit) {
         log::info!("cannot request a checkpoint on the source ({error}); waiting for its next one");
     }
     let mut pace = Pace::up_to(Duration::from_secs(2));
     while !shown()? {
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Err(format!("the source has made no checkpoint on timeline {timeline}"));
         }
     }

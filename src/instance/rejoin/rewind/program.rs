@@ -90,7 +90,7 @@ fn retry_until_connected(
     marker: &mut Marker,
     mut attempt: impl FnMut() -> Result<Output, ProgramError>,
 ) -> Result<Output, RewindError> {
-    let (patience, mut pace) = (Deadline::after(CROWDED), Pace::up_to(Duration::from_secs(1)));
+    let (time_limit, mut pace) = (Deadline::after(CROWDED), Pace::up_to(Duration::from_secs(1)));
     loop {
         let output = attempt().map_err(|e| e.to_string())?;
         let has_begun = output.status.success() || Plan::parse(&output.stderr).is_some();
@@ -106,7 +106,7 @@ fn retry_until_connected(
         if has_begun || !(is_crowded || had_to_wait) {
             return Ok(output);
         }
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Err(RewindError::ByHand(crowded(&marker.primary)));
         }
     }

@@ -91,9 +91,9 @@ impl SourceFiles {
         let empty = self.copied().filter(|(name, length)| *length == 0 && !is_status(name));
         let empty: Vec<_> = empty.map(|(name, _)| name).collect();
         for names in empty.chunks(AT_ONCE) {
-            let patience = Deadline::after(OPENING);
-            let opened = if is_blocked { Ok(String::new()) } else { rewind.ask(&opening(names), patience) };
-            if is_blocked || (patience.has_passed() && is_waiting()) {
+            let time_limit = Deadline::after(OPENING);
+            let opened = if is_blocked { Ok(String::new()) } else { rewind.ask(&opening(names), time_limit) };
+            if is_blocked || (time_limit.has_passed() && is_waiting()) {
                 let names: Vec<_> = names.iter().take(5).map(|name| shown(name)).collect();
                 let names = names.join(", ");
                 return Err(RewindError::ByHand(format!("the source waits at a FIFO, perhaps {names}; {cure}")));

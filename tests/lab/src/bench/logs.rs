@@ -13,7 +13,7 @@ use crate::paths;
 use crate::wait::{self, Seen};
 
 const STREAMING_LIMIT: Duration = Duration::from_secs(60);
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// The actions of agents since a moment at which Pacemaker was idle. Recurring monitors are not logged.
 pub(super) fn actions(lab: &Lab, since: SystemTime) -> Result<Vec<Action>> {

@@ -392,7 +392,7 @@ impl Runner {
                 lab
             }
         };
-        if number % ROUNDS_PER_TABLE == 0 {
+        if number.is_multiple_of(ROUNDS_PER_TABLE) {
             lab.sql(&lab.primary()?, "truncate lab.rows")?;
         }
         lab.constrain()?;

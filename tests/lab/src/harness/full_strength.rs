@@ -103,10 +103,11 @@ fn shortfall_of_today(lab: &Lab, state: &State) -> Result<Option<String>> {
         }
     }
     // A scenario that configures it otherwise says itself what it waits for.
-    if lab.plan.profile.has_sync() && lab.cib()?.has_sync_of(&lab.plan.profile, &lab.nodes()) {
-        if let Some(missing) = claim::shortfall(&lab.plan.profile, &lab.nodes(), state)? {
-            return Ok(Some(missing));
-        }
+    if lab.plan.profile.has_sync()
+        && lab.cib()?.has_sync_of(&lab.plan.profile, &lab.nodes())
+        && let Some(missing) = claim::shortfall(&lab.plan.profile, &lab.nodes(), state)?
+    {
+        return Ok(Some(missing));
     }
     work_in_hand(state)
 }

@@ -10,7 +10,7 @@ use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
 use crate::{package, paths, run};
 
-const BUILD: Duration = Duration::from_secs(1800);
+const BUILD: Duration = Duration::from_mins(30);
 
 /// The cluster switches over, and survives the loss of its primary.
 pub(super) fn installed_by_cargo(lab: &Lab) -> Verdict {

@@ -11,7 +11,7 @@ use crate::state::{Disqualification, Instance, Packed, Paper, State};
 use crate::steps::{Demotion, Notice, Promotion, Step};
 
 /// More steps than any way to a primary takes.
-const PATIENCE: usize = 400;
+const TIME_LIMIT: usize = 400;
 
 /// Whether nodes that are off come back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ fn end_of(
 ) -> Result<End, Box<Violation>> {
     let mut way: Vec<Packed> = vec![states.at(from)];
     let mut words = Vec::new();
-    let mut patience = Patience::default();
+    let mut time_limit = Patience::default();
     let end = loop {
         let last = way[way.len() - 1];
         // What a state leads to does not depend on how it was reached, but for the patience.
@@ -85,8 +85,8 @@ fn end_of(
         if is_settled(&state) {
             break End::Primary;
         }
-        match due(cluster, &state, &mut patience, &way, absent) {
-            Some((step, next)) if way.len() < PATIENCE => {
+        match due(cluster, &state, &mut time_limit, &way, absent) {
+            Some((step, next)) if way.len() < TIME_LIMIT => {
                 words.push(step.to_string());
                 way.push(next);
             }
@@ -129,7 +129,7 @@ struct Patience {
 fn due(
     cluster: &Cluster,
     state: &State,
-    patience: &mut Patience,
+    time_limit: &mut Patience,
     way: &[Packed],
     absent: Absent,
 ) -> Option<(Step, Packed)> {
@@ -141,22 +141,20 @@ fn due(
         to.pack()
     };
     let last = way[way.len() - 1];
-    let is_circle = way[patience.since..way.len() - 1].contains(&last);
+    let is_circle = way[time_limit.since..way.len() - 1].contains(&last);
     let mut steps = steps.into_iter().map(|(haste, step, to)| (haste, step, packed(to))).filter(|(.., to)| *to != last);
-    if !is_circle {
-        if let Some((_, step, to)) = steps.clone().find(|(haste, ..)| *haste < TIMEOUT) {
-            return Some((step, to));
-        }
+    if !is_circle && let Some((_, step, to)) = steps.clone().find(|(haste, ..)| *haste < TIMEOUT) {
+        return Some((step, to));
     }
-    if !patience.timed_out {
-        if let Some((_, step, to)) = steps.clone().find(|(haste, ..)| *haste == TIMEOUT) {
-            (patience.timed_out, patience.since) = (true, way.len());
-            return Some((step, to));
-        }
+    if !time_limit.timed_out
+        && let Some((_, step, to)) = steps.clone().find(|(haste, ..)| *haste == TIMEOUT)
+    {
+        (time_limit.timed_out, time_limit.since) = (true, way.len());
+        return Some((step, to));
     }
     let returned = steps.find(|(haste, ..)| *haste == RETURN && absent == Absent::ComeBack);
     returned.map(|(_, step, to)| {
-        *patience = Patience { timed_out: false, since: way.len() };
+        *time_limit = Patience { timed_out: false, since: way.len() };
         (step, to)
     })
 }
@@ -188,7 +186,8 @@ fn is_for_a_person(cluster: &Cluster, state: &State) -> bool {
     let up = state.nodes_where(|node| node.up).count();
     let standbys: Vec<_> = state.nodes_where(|node| node.up && node.instance == Instance::Standby).collect();
     let has_left = |node: u8| matches!(state.node(node).paper, Paper::Left(_)) || state.node(node).left.is_some();
-    let may_be_promoted = |node: &u8| state.node(*node).lacks != Disqualification::Known && !state.node(*node).banned;
+    let may_be_promoted =
+        |node: &u8| state.node(*node).disqualification != Disqualification::Known && !state.node(*node).banned;
     up < usize::from(cluster.settings.quorum)
         || !standbys.iter().any(may_be_promoted)
         || (0..state.count).any(has_left)

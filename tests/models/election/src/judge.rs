@@ -72,9 +72,9 @@ fn known_to_lack(state: &State, candidate: u8) -> Result<(), String> {
     // One that was never seen to be away has no more: it might be promoted itself, and would lack the same and more.
     let mut others = state.nodes_where(|other| other.up && other.instance == Instance::Standby);
     let is_no_worse = others.any(|other| {
-        state.node(other).lacks != Disqualification::Known && state.wal.has(node.tip, state.node(other).tip)
+        state.node(other).disqualification != Disqualification::Known && state.wal.has(node.tip, state.node(other).tip)
     });
-    if node.lacks != Disqualification::Known || is_no_worse {
+    if node.disqualification != Disqualification::Known || is_no_worse {
         return Ok(());
     }
     let rows = (0..state.count)

@@ -1,7 +1,7 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
 use pgbaton::internals::policy::election::candidacy::{self, Objection, OnRecord};
-use pgbaton::internals::policy::election::durable::Durable;
+use pgbaton::internals::policy::election::records::Records;
 use pgbaton::internals::policy::election::resumption::{self, Obstacle};
 use pgbaton::internals::policy::election::rules::{self as election, Grounds, Poll, Verdict};
 use pgbaton::internals::policy::election::scores::{self, Plan, View};
@@ -16,7 +16,7 @@ pub type Electorate = fn(&[(NodeName, Vec<NodeName>)]) -> Vec<NodeName>;
 pub type Overtaken = fn((&NodeName, Role, Timeline), Option<(&NodeName, Timeline)>, &[(NodeName, Timeline)]) -> bool;
 
 /// What keeps the winner of an election from going on with its timeline, by who is present.
-pub type Resumption = fn(&NodeName, SystemId, &Grounds, &Durable, &[NodeName]) -> Option<Obstacle>;
+pub type Resumption = fn(&NodeName, SystemId, &Grounds, &Records, &[NodeName]) -> Option<Obstacle>;
 
 /// The rules.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ pub struct Rules {
     /// Who may be promoted.
     pub judge: fn(&NodeName, &Poll<'_>, &OnRecord) -> Verdict,
     /// Gives the round wrong facts before its first step, so that the rule which would ask for them never applies.
-    pub misleads: fn(&mut round::Facts),
+    pub misleads: fn(&mut round::RoundFacts),
     /// The scores that a primary gives.
     pub plan: fn(&View<'_>, &Priorities) -> Plan,
     /// Whom a primary strikes off.
@@ -49,9 +49,9 @@ pub struct Rules {
     /// The number of the next timeline, by the candidate's own and by the highest that is known to be used.
     pub next_timeline: fn(Timeline, Option<Timeline>) -> Timeline,
     /// What an instance leaves when it is stopped.
-    pub left: fn(&final_position::Facts) -> final_position::FinalPosition,
+    pub left: fn(&final_position::StopFacts) -> final_position::FinalPosition,
     /// Whether it leaves that for longer than its node is there, by whether it is started again.
-    pub is_permanent: fn(&final_position::Facts, bool) -> bool,
+    pub is_permanent: fn(&final_position::StopFacts, bool) -> bool,
     /// Whether nobody needs to know any more what a node left, by its role and timeline, the record, and who is a primary.
     pub is_overtaken: Overtaken,
     /// Among whom a promotion is decided at its last moment, by who voted among whom.

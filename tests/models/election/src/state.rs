@@ -181,7 +181,7 @@ pub struct Node {
     /// A return that was begun.
     pub marker: Marker,
     /// The truth, and nothing that anybody remembers: whether it has been away from a primary for long.
-    pub lacks: Disqualification,
+    pub disqualification: Disqualification,
 }
 
 /// What is on record for as long as the cluster configuration is there.
@@ -349,7 +349,7 @@ fn pack_node(node: &Node, to: &mut Writer) {
     to.put(u64::from(node.picked), 3);
     node.away.iter().for_each(|away| to.put(*away as u64, 2));
     to.put(node.marker as u64, 2);
-    to.put(node.lacks as u64, 2);
+    to.put(node.disqualification as u64, 2);
     pack_configuration(&node.configuration, to);
 }
 
@@ -388,8 +388,12 @@ fn unpack_node(from: &mut Reader<'_>) -> Node {
         picked: from.take(3),
         away: std::array::from_fn(|_| [Away::No, Away::Short, Away::Long][usize::from(from.take(2))]),
         marker: [Marker::None, Marker::Rewind, Marker::Clone, Marker::Kept][usize::from(from.take(2))],
-        lacks: [Disqualification::No, Disqualification::Seen, Disqualification::Overdue, Disqualification::Known]
-            [usize::from(from.take(2))],
+        disqualification: [
+            Disqualification::No,
+            Disqualification::Seen,
+            Disqualification::Overdue,
+            Disqualification::Known,
+        ][usize::from(from.take(2))],
         configuration: unpack_configuration(from),
     }
 }
@@ -481,7 +485,7 @@ mod tests {
         state.plan = Some(Plan { candidate: 3, among: 15, notified: 9, is_switchover: true });
         state.nodes[3] = Node {
             up: true,
-            lacks: Disqualification::Known,
+            disqualification: Disqualification::Known,
             instance: Instance::Void,
             tip: begin,
             score: Level::Elected,

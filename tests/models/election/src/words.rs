@@ -60,7 +60,7 @@ fn of_node(state: &State, node: &Node) -> String {
         (node.unfit, ", unfit"),
         (node.waits, ", no server"),
         (node.undecided == Undecided::TooLong, ", timed out"),
-        (node.lacks == Disqualification::Known, ", known to lack rows"),
+        (node.disqualification == Disqualification::Known, ", known to lack rows"),
     ] {
         words += if is_so { word } else { "" };
     }

@@ -104,7 +104,7 @@ fn what_a_stopped_node_left() {
 
 #[test]
 fn what_a_standby_of_a_primary_left() {
-    let left = |facts: &final_position::Facts| match (facts.role, facts.primary_elsewhere) {
+    let left = |facts: &final_position::StopFacts| match (facts.role, facts.primary_elsewhere) {
         (Role::Standby, true) => FinalPosition::Nothing,
         _ => final_position::final_position(facts),
     };
@@ -113,7 +113,7 @@ fn what_a_standby_of_a_primary_left() {
 
 #[test]
 fn what_a_crashed_primary_left() {
-    let left = |facts: &final_position::Facts| match (facts.role, facts.checkpoint) {
+    let left = |facts: &final_position::StopFacts| match (facts.role, facts.checkpoint) {
         (Role::Primary, None) => FinalPosition::Nothing,
         _ => final_position::final_position(facts),
     };
@@ -123,10 +123,10 @@ fn what_a_crashed_primary_left() {
 #[test]
 fn the_record_of_who_was_struck_off() {
     let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
-        judged(candidate, poll, &OnRecord { lacks: Default::default(), ..record.clone() })
+        judged(candidate, poll, &OnRecord { disqualifications: Default::default(), ..record.clone() })
     };
     let objection = |node: &NodeName, timeline: Option<Timeline>, record: &OnRecord| {
-        candidacy::objection(node, timeline, &OnRecord { lacks: Default::default(), ..record.clone() })
+        candidacy::objection(node, timeline, &OnRecord { disqualifications: Default::default(), ..record.clone() })
     };
     missed(
         Settings { rows: 1, ..Settings::THREE },

@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use super::*;
 use crate::instance::files::layout::marker_path;
-use crate::policy::rejoin::attempt::{Facts, Progress};
+use crate::policy::rejoin::attempt::{AttemptFacts, Progress};
 use crate::policy::rejoin::shown::condition_of;
 use crate::policy::rejoin::standing::{Divergence, Trouble};
 use crate::types::{Lsn, Record, Rejoin};
@@ -255,6 +255,7 @@ fn a_replay_position_that_cannot_be_read_is_kept_and_makes_every_source_unfit() 
     let marker = Marker { replayed: Some("later".to_owned()), ..all_of_first_release().swap_remove(1) };
     let marker = Marker { own: Some("1@0/0".to_owned()), fork: Some("0/500".to_owned()), ..marker };
     assert_eq!(Marker::from(&Plan::from(&marker)), as_written(&marker));
-    let facts = Facts::of(&Plan::from(&marker), Progress::HalfRewound, Some(&primary()), Rejoin::Rewind, || None);
+    let facts =
+        AttemptFacts::of(&Plan::from(&marker), Progress::HalfRewound, Some(&primary()), Rejoin::Rewind, || None);
     assert!(matches!(facts.source, crate::policy::rejoin::attempt::Source::Unfit(_)), "{facts:?}");
 }

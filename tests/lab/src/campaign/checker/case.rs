@@ -131,7 +131,7 @@ fn acks(round: &Round) -> Vec<Ack<'_>> {
 /// Whether a whole record that ends at `lsn` lies beyond `fork`. At the end of a page a record may be cut in two, so that
 /// such a position proves nothing.
 pub(super) fn is_beyond(lsn: Lsn, fork: Lsn) -> bool {
-    lsn > fork + PAGE_HEADER && lsn % PAGE != 0
+    lsn > fork + PAGE_HEADER && !lsn.is_multiple_of(PAGE)
 }
 
 /// Whether WAL that ends at `end` has everything up to `lsn`.

@@ -53,7 +53,7 @@ fn command(order: &Order, nodes: &[String], now: &Picture, earlier: &[Typed]) ->
     let drained = |typed: &Typed| if let Command::Drain(node) = &typed.command { Some(node.clone()) } else { None };
     let moved = earlier.iter().rfind(|typed| matches!(typed.command, Command::Switchover(_)));
     match order.verb {
-        Verb::Switchover => Command::Switchover((order.value % 3 > 0).then_some(standby)),
+        Verb::Switchover => Command::Switchover((!order.value.is_multiple_of(3)).then_some(standby)),
         Verb::SwitchBack => Command::Switchover(moved.and_then(|it| it.before.primary_node()).map(str::to_owned)),
         Verb::Drain => Command::Drain(any),
         Verb::Return => Command::Return(earlier.iter().rev().find_map(drained).unwrap_or(any)),

@@ -17,7 +17,7 @@ pub(super) fn set(scene: &Scene<'_>) -> Result<Made> {
 /// (`recovery_min_apply_delay` says so in its documentation).
 fn shift(choice: u64, is_delayed: bool) -> i64 {
     let years = 1 + i64::try_from(choice / 2 % MOST_YEARS).unwrap_or_default();
-    let is_forward = choice % 2 == 0 && !is_delayed;
+    let is_forward = choice.is_multiple_of(2) && !is_delayed;
     if is_forward { years * YEAR } else { -years * YEAR }
 }
 

@@ -136,7 +136,7 @@ pub(super) fn forgotten_ban(scene: &Scene<'_>) -> Result<Made> {
 }
 
 pub(super) fn clean_up(scene: &Scene<'_>) -> Result<Made> {
-    let word = if scene.fault.choice % 2 == 0 { "--cleanup" } else { "--refresh" };
+    let word = if scene.fault.choice.is_multiple_of(2) { "--cleanup" } else { "--refresh" };
     let began = scene.clock.now();
     scene.lab.run_somewhere(&["crm_resource", word])?;
     Ok(Made { nodes: Vec::new(), began, ended: scene.clock.now() })

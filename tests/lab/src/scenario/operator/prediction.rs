@@ -75,7 +75,9 @@ fn hold(lab: &Lab, fault: &Fault) -> Result<String> {
         Kind::StandbyMode => lab.change(&["crm_standby", "--node", node, "--update", "on"])?,
         Kind::InstanceStoppedByAdmin => lab.change(&["crm_resource", "-r", CLONE, "--ban", "--node", node])?,
         Kind::KillCheckpointer => lab.restart_server_processes(node)?,
-        Kind::ParametersChanged => lab.set_parameter("sync", if fault.choice % 2 == 0 { "on" } else { "off" })?,
+        Kind::ParametersChanged => {
+            lab.set_parameter("sync", if fault.choice.is_multiple_of(2) { "on" } else { "off" })?
+        }
         _ => lab.switch_over_to(node).and_then(|()| lab.wait_for_full_strength())?,
     }
     lab.wait_until_idle()?;

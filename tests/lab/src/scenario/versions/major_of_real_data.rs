@@ -12,7 +12,7 @@ use crate::scenario::readme_from_bare_machines::type_in;
 use crate::scenario::setup::says;
 use crate::wait;
 
-const LONG: Duration = Duration::from_secs(1800);
+const LONG: Duration = Duration::from_mins(30);
 
 /// PostgreSQL's regression tests, one after the other, for the database that they leave. Without `regress.so` some of
 /// their statements fail. Those that are left out only take long, or remove all that they make.

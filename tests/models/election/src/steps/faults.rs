@@ -71,7 +71,7 @@ pub(super) fn stopped(cluster: &Cluster, state: &State, number: u8, how: Stopped
 fn lost(state: &State, number: u8) -> State {
     let node = *state.node(number);
     let instance = if node.instance == Instance::Held { Instance::Held } else { Instance::Down };
-    let Node { slip, banned, unfit, tip, left, marker, lacks, cut, waits, .. } = node;
+    let Node { slip, banned, unfit, tip, left, marker, disqualification, cut, waits, .. } = node;
     let was_primary = node.was_primary || node.instance == Instance::Primary;
     let mut next = with(state, number, |node| {
         *node = Node {
@@ -83,7 +83,7 @@ fn lost(state: &State, number: u8) -> State {
             tip,
             left,
             marker,
-            lacks,
+            disqualification,
             cut,
             waits,
             ..Node::default()

@@ -56,7 +56,7 @@ fn judged(cluster: &Cluster, state: &State, primary: u8, streaming: &[u8]) -> St
             (true, before) => before,
         };
         let node = next.node_mut(other);
-        node.lacks = match node.lacks {
+        node.disqualification = match node.disqualification {
             _ if other == primary || streaming.contains(&other) => Disqualification::No,
             Disqualification::No => Disqualification::Seen,
             Disqualification::Overdue => Disqualification::Known,
@@ -95,8 +95,8 @@ fn grace(state: &State, primary: u8, streaming: &[u8], to: &mut Found) {
     }
     for other in (0..state.count).filter(|node| *node != primary && !streaming.contains(node)) {
         let node = next.node_mut(other);
-        if node.lacks == Disqualification::Seen {
-            node.lacks = Disqualification::Overdue;
+        if node.disqualification == Disqualification::Seen {
+            node.disqualification = Disqualification::Overdue;
         }
     }
     if next != *state {

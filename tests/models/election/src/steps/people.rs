@@ -99,8 +99,9 @@ pub(super) fn decisions(state: &State) -> Vec<(Step, State)> {
     for number in 0..state.count {
         let node = state.node(number);
         if node.up && node.instance == Instance::Standby && !super::election::allows(node.score) {
-            let accept =
-                |node: &mut crate::state::Node| (node.score, node.lacks) = (Level::Candidate, Disqualification::No);
+            let accept = |node: &mut crate::state::Node| {
+                (node.score, node.disqualification) = (Level::Candidate, Disqualification::No)
+            };
             decisions.push((Step::Accept(number), with(state, number, accept)));
         }
         if matches!(node.paper, Paper::Left(_)) || node.left.is_some() {

@@ -7,12 +7,12 @@ use pgbaton::internals::policy::election::candidacy::OnRecord;
 use pgbaton::internals::policy::election::catch_up::refuse_stale_votes;
 use pgbaton::internals::policy::election::confirmation;
 use pgbaton::internals::policy::election::count::{Questions, Round, verdict_by};
-use pgbaton::internals::policy::election::durable::Durable;
 use pgbaton::internals::policy::election::final_position::last_before;
-use pgbaton::internals::policy::election::patience::times_picked;
+use pgbaton::internals::policy::election::records::Records;
 use pgbaton::internals::policy::election::resumption;
-use pgbaton::internals::policy::election::round::{self, Decision, Facts, Notification, Pick, Step, Tally};
+use pgbaton::internals::policy::election::round::{self, Decision, Notification, Pick, RoundFacts, Step, Tally};
 use pgbaton::internals::policy::election::rules::Verdict;
+use pgbaton::internals::policy::election::timeout::times_picked;
 use pgbaton::internals::policy::follow::FIRST_RELOADABLE_VERSION;
 use pgbaton::internals::types::{Ballot, NodeName, Reach, Record, SystemId, Timeline, Vote};
 
@@ -104,7 +104,7 @@ impl Advisor {
             key.put(u8::from(round.insists), 1).put(u8::from(has_records), 1);
             remembered(&self.verdicts, key, || self.count(state, voter.number, round))
         };
-        let (mut facts, mut marks_vote) = (Facts::default(), false);
+        let (mut facts, mut marks_vote) = (RoundFacts::default(), false);
         (self.rules.misleads)(&mut facts);
         loop {
             let step = round::next(notification, &facts);
@@ -168,7 +168,7 @@ impl Advisor {
         let (candidate, among) = (&self.name(number), &Vec::from_iter(self.set(state, among)));
         let (ballots, records) = (&self.ballots(state), &self.records(state));
         let vote = &vote_of(candidate, ballots);
-        let round = Round { candidate, vote, among, ballots, durable: records, insists: true };
+        let round = Round { candidate, vote, among, ballots, records, insists: true };
         match confirmation::next(round, &self.count(state, number, round)) {
             confirmation::Step::Promote { grounds, .. } => {
                 let present: Vec<_> = state.nodes_where(|node| node.up).map(|node| self.name(node)).collect();
@@ -215,17 +215,17 @@ impl Advisor {
         (0..state.count).filter_map(|node| Some((self.name(node), ballot(&state.wal, state.node(node))?))).collect()
     }
 
-    fn records(&self, state: &State) -> Durable {
+    fn records(&self, state: &State) -> Records {
         let last_primary =
             |(at, by)| Record { system: SYSTEM, primary: self.name(by), history: history(&state.wal, at) };
         let final_position =
             |node| Some((self.name(node), last_before(position(&state.wal, state.node(node).left?)), None));
-        Durable {
+        Records {
             record: state.configuration.record.map(last_primary),
             final_positions: (0..state.count).filter_map(final_position).collect(),
-            lacks: self.disqualifications(state),
+            disqualifications: self.disqualifications(state),
             nodes: Vec::from_iter(self.set(state, u8::MAX)),
-            ..Durable::default()
+            ..Records::default()
         }
     }
 
@@ -267,7 +267,7 @@ impl Questions for Answers<'_> {
         Some(FIRST_RELOADABLE_VERSION)
     }
 
-    fn on_record(&self, records: &Durable, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, Infallible> {
+    fn on_record(&self, records: &Records, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, Infallible> {
         Ok(OnRecord { witnessed: self.advisor.on_record(self.state).witnessed, ..records.on_record() })
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use pgbaton::internals::policy::election::candidacy::{CAME_BACK_ALONE, Disqualification, Objection, OnRecord};
 use pgbaton::internals::policy::election::disqualification;
-use pgbaton::internals::policy::election::final_position::{Facts, FinalPosition};
+use pgbaton::internals::policy::election::final_position::{FinalPosition, StopFacts};
 use pgbaton::internals::policy::election::rules::Verdict;
 use pgbaton::internals::policy::election::scores::{Connected, GRACE, View};
 use pgbaton::internals::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
@@ -154,7 +154,7 @@ impl Advisor {
             _ => None,
         };
         let somewhere = |at: u64| Position { timeline: Timeline(1), end: Lsn(at) };
-        let facts = Facts {
+        let facts = StopFacts {
             role: stopped.role,
             checkpoint: stopped.is_clean.then(|| somewhere(2)),
             reported: reported.map(|_| somewhere(1)),
@@ -280,8 +280,8 @@ impl Advisor {
         let timeline = |number: u8| Timeline(u32::from(number));
         let reserved = state.nodes_where(|node| node.up && node.reserved > 0);
         OnRecord {
-            has_claim: false,
-            lacks: self.disqualifications(state),
+            has_sync_record: false,
+            disqualifications: self.disqualifications(state),
             last: state.configuration.record.map(|(at, by)| (self.name(by), timeline(state.wal.timeline(at)))),
             witnessed: reserved.map(|node| (self.name(node), timeline(state.node(node).reserved))).collect(),
         }
@@ -325,7 +325,7 @@ impl Advisor {
         let nodes: Vec<_> = (0..state.count).map(|node| self.name(node)).collect();
         let present: Vec<_> = state.nodes_where(|node| node.up).map(|node| self.name(node)).collect();
         let on_record = self.on_record(state);
-        !on_record.lacks.contains_key(&self.name(node))
+        !on_record.disqualifications.contains_key(&self.name(node))
             && (self.rules.passed_over)(&self.name(node), &nodes, &present, &on_record)
     }
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use crate::instance::archive::backlog;
 use crate::instance::files::{usage, validity};
 use crate::instance::process::progress;
-use crate::instance::server::forewarning::{self, Configured};
 use crate::instance::server::upstream;
+use crate::instance::server::warnings::{self, Configured};
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::archive::readings::{ArchiveCause, Archiver};
 use crate::policy::loaded_certificate::{CertificateMemory, CheckedNames};
@@ -31,7 +31,7 @@ fn of_server(
     memory: &mut CertificateMemory,
     deadline: Deadline,
 ) -> Option<ServerReadings> {
-    let configured = forewarning::configured(session, deadline).ok()?;
+    let configured = warnings::configured(session, deadline).ok()?;
     let cause = archive_cause(instance, session, &configured, deadline).ok()?;
     // Nothing waits for an archive that has been given up, not even what was set aside for it.
     let backlog =
@@ -39,21 +39,21 @@ fn of_server(
     let mut readings = ServerReadings {
         segment: configured.segment,
         slot_bound: configured.slot_bound,
-        slots: forewarning::slots(session, deadline).ok()?,
+        slots: warnings::slots(session, deadline).ok()?,
         archives: configured.archives || backlog.is_some(),
         backlog,
-        collations: forewarning::collations(session, configured.version, deadline).ok()?,
+        collations: warnings::collations(session, configured.version, deadline).ok()?,
         ..ServerReadings::default()
     };
     if configured.version >= 15 && !readings.collations.is_empty() {
-        readings.changed_collation = forewarning::changed_collation(session, deadline).ok()?;
+        readings.changed_collation = warnings::changed_collation(session, deadline).ok()?;
     }
     let conninfo = upstream::read(session, deadline).ok()?.and_then(|upstream| upstream.conninfo.ok());
     let conninfo = conninfo.filter(|conninfo| !conninfo.expose().trim().is_empty());
     if let Some(conninfo) = &conninfo {
         let owner = instance.owner().ok()?;
         let role = conninfo.get("user").unwrap_or(owner.name());
-        readings.password = forewarning::password(session, role, deadline).ok()?;
+        readings.password = warnings::password(session, role, deadline).ok()?;
     }
     // Last, because `openssl` may use up the time. It is then tried again at the next look.
     add_server_certificate(instance, &configured, memory, &mut readings, deadline);
@@ -75,7 +75,7 @@ fn archive_cause(
     if !configured.archives {
         return Ok(None);
     }
-    let attempts = forewarning::attempts(session, deadline)?;
+    let attempts = warnings::attempts(session, deadline)?;
     let archiver = Archiver {
         has_command: configured.has_command,
         has_failed: attempts.has_failed,

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use super::ON_DISK;
 use super::record::{configuration_xml, modify, property_tool, property_words, property_xml};
-use super::table::{CLAIM, CLAIM_COPY, CLAIM_EPOCH, RING};
+use super::table::{RING, SYNC_RECORD, SYNC_RECORD_COPY, SYNC_RECORD_EPOCH};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Pace, Program, ms_since_boot, now, read_text};
-use crate::types::{Claim, NodeName, Rank, Recorded, SystemId, excerpt, is_false, listed};
 use crate::types::{Element, xml_document};
+use crate::types::{NodeName, Rank, Recorded, SyncRecord, SystemId, excerpt, is_false, listed};
 
 /// Selects the epochs and copies of all resources.
 pub(super) const EPOCHS_AND_COPIES: &str =
@@ -23,47 +23,49 @@ pub(super) const EPOCHS_AND_COPIES: &str =
 
 /// The name of the property.
 pub(super) fn name(cluster: &Cluster) -> String {
-    CLAIM.name(&cluster.resource)
+    SYNC_RECORD.name(&cluster.resource)
 }
 
 /// A damaged text is not ignored, as others are: it may be all that keeps a node without some commits from promotion.
 pub(super) fn parse(text: &str) -> Recorded {
-    let claim = || {
+    let sync_record = || {
         let [system, copies, nodes] = text.split_whitespace().collect::<Vec<_>>()[..] else { return None };
         let nodes = nodes.split(',').map(str::parse).collect::<Result<Vec<NodeName>, _>>().ok()?;
-        let claim = Claim { copies: copies.parse().ok()?, nodes: nodes.into_iter().collect() };
-        claim.is_possible().then_some(Recorded::Claim(system.parse().ok()?, claim))
+        let sync_record = SyncRecord { copies: copies.parse().ok()?, nodes: nodes.into_iter().collect() };
+        sync_record.is_possible().then_some(Recorded::Present(system.parse().ok()?, sync_record))
     };
-    claim().unwrap_or_else(|| Recorded::Unreadable(excerpt(text)))
+    sync_record().unwrap_or_else(|| Recorded::Unreadable(excerpt(text)))
 }
 
 /// Enters a pair if it is the epoch or the copy of any resource's record. One that cannot be read counts as missing.
 pub(super) fn enter_epoch_or_copy(cluster: &Cluster, name: &str, value: &str, found: &mut Found) {
     let (epoch, record) = value.split_once(' ').unwrap_or((value, ""));
     let Ok(epoch) = epoch.parse() else { return };
-    if let Some(resource) = CLAIM_EPOCH.resource_in(name) {
+    if let Some(resource) = SYNC_RECORD_EPOCH.resource_in(name) {
         found.epochs.push(epoch);
         if resource == cluster.resource {
             found.epoch = Some(epoch);
         }
-    } else if let (Some(resource), Recorded::Claim(system, claim)) = (CLAIM_COPY.resource_in(name), parse(record)) {
+    } else if let (Some(resource), Recorded::Present(system, sync_record)) =
+        (SYNC_RECORD_COPY.resource_in(name), parse(record))
+    {
         found.copied_epochs.push(epoch);
         if resource == cluster.resource {
-            found.copy = Some((epoch, system, claim));
+            found.copy = Some((epoch, system, sync_record));
         }
     }
 }
 
 fn epoch_and_copy_names(cluster: &Cluster) -> [String; 2] {
-    [CLAIM_EPOCH, CLAIM_COPY].map(|row| row.name(&cluster.resource))
+    [SYNC_RECORD_EPOCH, SYNC_RECORD_COPY].map(|row| row.name(&cluster.resource))
 }
 
 pub(super) fn parse_rank(text: &str) -> Option<Rank> {
     text.parse().ok().map(Rank::Priority).or(is_false(text).then_some(Rank::Excluded))
 }
 
-fn text(system: SystemId, claim: &Claim) -> String {
-    format!("{system} {} {}", claim.copies, listed(&claim.nodes, ","))
+fn text(system: SystemId, sync_record: &SyncRecord) -> String {
+    format!("{system} {} {}", sync_record.copies, listed(&sync_record.nodes, ","))
 }
 
 /// Writes the record, and raises `admin_epoch` in the same change. When nodes join, the configuration with the highest
@@ -71,8 +73,13 @@ fn text(system: SystemId, claim: &Claim) -> String {
 /// however much it writes, and so cannot bring an older record back.
 ///
 /// Fails when the write fails. It may still take effect.
-pub fn write(cluster: &Cluster, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), ClusterError> {
-    write_at(cluster, admin_epoch(deadline)?.saturating_add(1), system, claim, deadline)
+pub fn write(
+    cluster: &Cluster,
+    system: SystemId,
+    sync_record: &SyncRecord,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    write_at(cluster, admin_epoch(deadline)?.saturating_add(1), system, sync_record, deadline)
 }
 
 /// Writes the record, its epoch and their copy in one change. Pacemaker refuses to lower `admin_epoch`
@@ -81,17 +88,22 @@ pub fn write_at(
     cluster: &Cluster,
     admin_epoch: u32,
     system: SystemId,
-    claim: &Claim,
+    sync_record: &SyncRecord,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let (pairs, status) = as_xml(cluster, admin_epoch, system, claim);
+    let (pairs, status) = as_xml(cluster, admin_epoch, system, sync_record);
     let cib = Element::new("cib", &[("admin_epoch", &admin_epoch.to_string())]);
     modify(&cib.with(configuration_xml(cluster, pairs)).with(status), deadline)
 }
 
 /// The properties of that change, and its status section.
-pub(super) fn as_xml(cluster: &Cluster, admin_epoch: u32, system: SystemId, claim: &Claim) -> (Vec<Element>, Element) {
-    let (record, [epoch_name, copy_name]) = (text(system, claim), epoch_and_copy_names(cluster));
+pub(super) fn as_xml(
+    cluster: &Cluster,
+    admin_epoch: u32,
+    system: SystemId,
+    sync_record: &SyncRecord,
+) -> (Vec<Element>, Element) {
+    let (record, [epoch_name, copy_name]) = (text(system, sync_record), epoch_and_copy_names(cluster));
     let pair = |name: &str, value: &str| property_xml(cluster, None, name, value);
     let copy = pair(&copy_name, &format!("{admin_epoch} {record}"));
     let status = Element::new("status", &[]).with(Element::new("pgbaton", &[("id", "pgbaton.copies")]).with(copy));
@@ -146,9 +158,9 @@ fn on_disk(cluster: &Cluster) -> Option<Recorded> {
 pub fn ring_answers(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
     let token = ms_since_boot().to_string();
     complete(attributes::begin_setting(cluster, &RING, Some(&token), None), deadline)?;
-    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), deadline.at_most(Duration::from_secs(1)));
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(50)), deadline.at_most(Duration::from_secs(1)));
     while !attributes::texts(cluster, &RING, deadline)?.iter().any(|entry| entry.node == *own && entry.value == token) {
-        if !pace.step(patience) {
+        if !pace.step(time_limit) {
             return Ok(false);
         }
     }
@@ -170,8 +182,8 @@ mod tests {
 
     #[test]
     fn a_record_is_read_back_and_anything_else_is_unreadable() {
-        let Recorded::Claim(system, claim) = parse("741 2 srv2,srv1") else { panic!() };
-        assert_eq!(text(system, &claim), "741 2 srv1,srv2");
+        let Recorded::Present(system, sync_record) = parse("741 2 srv2,srv1") else { panic!() };
+        assert_eq!(text(system, &sync_record), "741 2 srv1,srv2");
         for text in ["", "741 3 a,b", "741 2 a,a", "741 0 a", "741 1 a,", "741 1 a b", "v2 741 1 a", "x 1 a"] {
             assert_eq!(parse(text), Recorded::Unreadable(text.to_owned()));
         }

@@ -113,7 +113,7 @@ impl Finding {
         self.last_resort = Some(LastResort { condition: condition.into(), command: command.into(), on: None });
     }
 
-    /// The same for a command that reaches only the server of its own node.
+    /// Like `last_resort`, for a command that reaches only the server of its own node.
     pub fn last_resort_on(&mut self, node: &NodeName, condition: impl Into<String>, command: String) {
         self.last_resort = Some(LastResort { condition: condition.into(), command, on: Some(node.clone()) });
     }
@@ -160,9 +160,9 @@ pub fn only_if(applies: bool) -> Checked {
 
 /// The findings of one rule.
 #[derive(Debug, Default)]
-pub struct Sheet(pub Vec<Finding>);
+pub struct FindingList(pub Vec<Finding>);
 
-impl Sheet {
+impl FindingList {
     /// Adds a finding, unless it is there already.
     pub fn add(&mut self, grade: Grade, cause: String) -> &mut Finding {
         let index = self.0.iter().position(|it| it.cause == cause).unwrap_or(self.0.len());

@@ -23,7 +23,7 @@ use crate::types::{Newer, NodeName, Position, Rank, Record, Recorded, Stored, Sy
 
 /// What is on record, as the cluster configuration has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Durable {
+pub struct Records {
     /// The last primary.
     pub record: Option<Record>,
     /// The timeline that a promotion was about to create.
@@ -35,7 +35,7 @@ pub struct Durable {
     /// Up to which position an administrator has given up each node's WAL.
     pub given_up: BTreeMap<NodeName, Position>,
     /// The nodes that were disqualified.
-    pub lacks: BTreeMap<NodeName, Disqualification>,
+    pub disqualifications: BTreeMap<NodeName, Disqualification>,
     /// The nodes that count for quorum, present or not.
     pub nodes: Vec<NodeName>,
     /// The remote and guest nodes, present or not.
@@ -43,22 +43,22 @@ pub struct Durable {
     /// The nodes that are individually in maintenance.
     pub in_maintenance: Vec<NodeName>,
     /// The record of synchronous commits.
-    pub claim: Recorded,
+    pub sync_record: Recorded,
     /// The nodes' attributes about synchronous commits.
     pub ranks: BTreeMap<NodeName, Rank>,
     /// The entries that are in a newer format. The fields above lack them: see [`super::ballots`].
     pub unreadable: Vec<(Stored, Newer)>,
 }
 
-impl Durable {
+impl Records {
     /// The facts for objections, without the witnesses of promotions, which need a separate query.
     pub fn on_record(&self) -> OnRecord {
         let last = self.record.as_ref().map(|last| (last.primary.clone(), last.history.last().timeline));
         OnRecord {
-            lacks: self.lacks.clone(),
+            disqualifications: self.disqualifications.clone(),
             last,
             witnessed: BTreeMap::new(),
-            has_claim: self.claim != Recorded::Absent,
+            has_sync_record: self.sync_record != Recorded::Absent,
         }
     }
 
@@ -131,9 +131,9 @@ mod tests {
             (None, Some(7), None, true),
             (None, Some(8), None, false),
         ] {
-            let mut durable = Durable { record: Some(record(1)), ..Durable::default() };
-            durable.given_up.extend(given_up.map(|mb| (node.clone(), at(mb))));
-            let counts = durable.counts(&(node.clone(), at(2), system.map(SystemId)), own.map(SystemId));
+            let mut records = Records { record: Some(record(1)), ..Records::default() };
+            records.given_up.extend(given_up.map(|mb| (node.clone(), at(mb))));
+            let counts = records.counts(&(node.clone(), at(2), system.map(SystemId)), own.map(SystemId));
             assert_eq!(counts, expected, "{given_up:?} {system:?} {own:?}");
         }
     }
@@ -147,10 +147,10 @@ mod tests {
             (Some(3), Some(3), 3, true),
             (Some(4), Some(3), 4, true),
         ] {
-            let durable =
-                Durable { record: last.map(record), announced: announced.map(Timeline), ..Durable::default() };
-            assert_eq!(durable.highest_timeline(), Some(Timeline(highest)), "{last:?} {announced:?}");
-            assert_eq!(durable.announced_is_on_record(), is_obsolete, "{last:?} {announced:?}");
+            let records =
+                Records { record: last.map(record), announced: announced.map(Timeline), ..Records::default() };
+            assert_eq!(records.highest_timeline(), Some(Timeline(highest)), "{last:?} {announced:?}");
+            assert_eq!(records.announced_is_on_record(), is_obsolete, "{last:?} {announced:?}");
         }
     }
 }
