@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::ON_DISK;
 use super::cib::{Cib, delete, merge_privately};
 use super::record::{announced_name, configuration_xml, property_xml, record_name};
-use super::safety_records::{lacks_name, left_name};
+use super::safety_records::{disqualification_name, left_name};
 use super::table::Row;
 use super::{Cluster, ClusterError, bounded, sync_record};
 use crate::sys::{Deadline, Pace, Program, read_text};
@@ -69,7 +69,7 @@ pub(super) fn merge_into_primitive(
 
 /// The records that lose their meaning.
 pub(super) fn void_names(cluster: &Cluster) -> [String; 3] {
-    [announced_name(cluster), left_name(cluster), lacks_name(cluster)]
+    [announced_name(cluster), left_name(cluster), disqualification_name(cluster)]
 }
 
 /// Replaces all records in one change, which raises `admin_epoch` so that no absent node brings the old ones back. With

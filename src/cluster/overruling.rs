@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::cib::{delete, rule_until};
 use super::record::{announced_name, property_tool, record_name};
-use super::safety_records::{given_up_text, lacks_name, left_name, write_permanent};
+use super::safety_records::{disqualification_name, given_up_text, left_name, write_permanent};
 use super::table::BALLOT;
 use super::{Cluster, ClusterError, attributes, bounded, complete, sync_record};
 use crate::policy::election::overruling::Overruling;
@@ -27,7 +27,7 @@ pub fn apply(cluster: &Cluster, clone: &str, change: &Overruling, deadline: Dead
             complete(write_permanent(&left_name(cluster), node, Some(&given_up_text(*until))), deadline)
         }
         Overruling::Stop(node, _) => ban(clone, node, deadline),
-        Overruling::Reinstate(node) => complete(write_permanent(&lacks_name(cluster), node, None), deadline),
+        Overruling::Reinstate(node) => complete(write_permanent(&disqualification_name(cluster), node, None), deadline),
         Overruling::Remove(Stored::Record) => remove_property(record_name(cluster)),
         Overruling::Remove(Stored::Announced) => remove_property(announced_name(cluster)),
         Overruling::Remove(Stored::SyncRecord) => sync_record::remove(cluster, deadline),

@@ -7,7 +7,7 @@
 //! | the same | `2 <timeline> <lsn> <time> <system identifier> <lsn>` | the same of a primary, whose synchronous standbys had confirmed its WAL up to the second LSN |
 //! | the same | `3`, the same, and `<timeline>` | with the timeline of that LSN; without it, a reader demands no less WAL of a candidate |
 //! | the same | `1 <timeline> <lsn> given-up` | an administrator has given up the node's WAL up to there |
-//! | `pgbaton-<resource>-disqualification` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
+//! | `pgbaton-<resource>-lacks` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
 //!
 //! The record's property set may also hold `pgbaton-<resource>-announced`, as `1 <timeline>`. A promotion writes it when neither
 //! its own file nor another node could store the number of the timeline that it was about to create. A primary removes it once
@@ -108,7 +108,7 @@ fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Records, Clu
                 }
                 None => {}
             }
-        } else if name == lacks_name(cluster) && !value.trim().is_empty() {
+        } else if name == disqualification_name(cluster) && !value.trim().is_empty() {
             records.disqualifications.insert(node, disqualification(value));
         } else if name == RANK.name(&cluster.resource) {
             let rank = formats::decode_with(cluster, &RANK, Some(&node), value.trim(), sync_record::parse_rank);
@@ -183,12 +183,12 @@ pub fn begin_writing_disqualification(
         Some(at) => format!("1 {} {} {since} {why}", at.timeline, at.end),
         None => format!("1 - - {since} {why}"),
     });
-    write_permanent(&lacks_name(cluster), node, value.as_deref())
+    write_permanent(&disqualification_name(cluster), node, value.as_deref())
 }
 
 /// The command by which an administrator reinstates a node, giving up the WAL that it lacks.
 pub fn reinstate_command(cluster: &Cluster, node: &NodeName) -> String {
-    removal(&lacks_name(cluster), node)
+    removal(&disqualification_name(cluster), node)
 }
 
 /// The command that removes an entry.
@@ -215,7 +215,7 @@ pub(super) fn write_permanent(name: &str, node: &NodeName, value: Option<&str>) 
     Ok(tool.spawn()?)
 }
 
-pub(super) fn lacks_name(cluster: &Cluster) -> String {
+pub(super) fn disqualification_name(cluster: &Cluster) -> String {
     DISQUALIFICATION.name(&cluster.resource)
 }
 
@@ -314,7 +314,7 @@ mod tests {
             let pairs = others.split_terminator(';').chain(["pgsql-sync=741 2 a,b"]);
             let pairs = pairs.map(|pair| format!("<nvpair name='pgbaton-{}'/>", pair.replace('=', "' value='")));
             let xml = format!("<all><node uname='b'/><node uname='c'/>{}</all>", pairs.collect::<Vec<_>>().concat());
-            assert_eq!(records(&xml).unwrap().sync_record.sync_record().unwrap().to_string(), binding, "{others}");
+            assert_eq!(records(&xml).unwrap().sync_record.present().unwrap().to_string(), binding, "{others}");
         }
     }
 

@@ -113,8 +113,8 @@ impl Route {
     /// Like [`Route::ask`], for a port that any user of that host may have bound. Such a listener could ask for the
     /// password in clear text, or relay SCRAM to a real server. Only channel binding prevents both, and it needs TLS.
     ///
-    /// Fails with [`Complaint::unproven`] if the listener wants a password, or lacks the TLS that is demanded, and so has not
-    /// shown that it is the server.
+    /// Fails with [`Complaint::unproven`] if the listener wants a password, or lacks the TLS that is demanded, and so
+    /// has not shown that it is the server.
     pub fn ask_warily(
         &self,
         instance: &Instance,

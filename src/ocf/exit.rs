@@ -70,8 +70,8 @@ fn is_in_parentheses(beginning: &str) -> bool {
     beginning.matches('(').count() > beginning.matches(')').count()
 }
 
-/// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to tell `status` of a full
-/// volume.
+/// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to tell `status` of a
+/// full volume.
 fn with_pointer(text: &str, reason: &str) -> Option<String> {
     let endings = if reason.contains(NO_SPACE) && !text.contains(NO_SPACE) {
         vec![format!(" [in the log: {NO_SPACE}]")]

@@ -1,5 +1,5 @@
-//! What `node drain` and `drill` do before a node goes: they ask [`crate::policy::commands::absence`] for every resource, and move
-//! the primary away.
+//! What `node drain` and `drill` do before a node goes: they ask [`crate::policy::commands::absence`] for every
+//! resource, and move the primary away.
 
 use std::time::Duration;
 

@@ -165,7 +165,8 @@ impl Invocation {
         self.progress().held_interrupts = None;
     }
 
-    /// Whether the command has to end: its user wants that, or it has lost its turn. The first call that finds so says it.
+    /// Whether the command has to end: its user wants that, or it has lost its turn. The first call that finds so says
+    /// it.
     pub fn is_interrupted(&self) -> bool {
         let mut progress = self.progress();
         let cause = if interruptions() > 0 {

@@ -183,7 +183,7 @@ impl Plan {
             .glance()?
             .records
             .sync_record
-            .sync_record()
+            .present()
             .map(|sync_record| sync_record.nodes.clone())
             .unwrap_or_default();
         others.remove(node);

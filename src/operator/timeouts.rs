@@ -66,7 +66,8 @@ impl Timeouts {
         }
     }
 
-    /// Like [`Self::look`], but it also asks again if a node may only have been too busy to answer, since that would be a refusal.
+    /// Like [`Self::look`], but it also asks again if a node may only have been too busy to answer, since that would be
+    /// a refusal.
     pub fn gather_facts(
         &self,
         first: Deadline,

@@ -1,4 +1,5 @@
-//! One command at a time: a lock file keeps out the others of this node, and [`crate::policy::commands::turn`] those of all others.
+//! One command at a time: a lock file keeps out the others of this node, and [`crate::policy::commands::turn`] those of
+//! all others.
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write};

@@ -28,7 +28,7 @@ pub enum Observed {
 }
 
 /// Observes the server, and gives a transient state a moment to pass.
-pub fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed, Failure> {
+pub fn observe_until_settled(node: &Node, is_probe: bool) -> Result<Observed, Failure> {
     let instance = &node.instance;
     let time_limit = node.deadline.at_most(TIME_LIMIT);
     let mut pace = Pace::up_to(Duration::from_millis(100));

@@ -1,5 +1,5 @@
-//! The facts for [the health of the local standby](crate::policy::standby::standby_health). One that has caught up or advances
-//! costs no further query.
+//! The facts for [the health of the local standby](crate::policy::standby::standby_health). One that has caught up or
+//! advances costs no further query.
 
 use std::time::Duration;
 

@@ -64,7 +64,8 @@ pub(super) fn set_alarm(command: &mut Command, after: Duration) {
         alarm::set(seconds);
         Ok(())
     };
-    // SAFETY: the closure runs in the forked child before exec, makes one system call, allocates nothing and takes no lock.
+    // SAFETY: the closure runs in the forked child before exec, makes one system call, allocates nothing and takes no
+    // lock.
     unsafe { command.pre_exec(set) };
 }
 

@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use jiff::civil::{DateTime, date};
 use jiff::fmt::strtime::BrokenDownTime;
 use jiff::tz::{Offset, TimeZone};
 
@@ -23,14 +24,14 @@ pub struct Moment(pub u64);
 pub struct ParseMomentError(String);
 
 impl Moment {
-    /// `None` before 1970.
-    pub fn of(time: Timestamp) -> Option<Moment> {
-        u64::try_from(time.as_second()).ok().map(Moment)
+    /// `None` before 1970. A `Timestamp` would not reach 9999-12-31, which certificates and rules have for "never".
+    fn in_utc(time: DateTime) -> Option<Moment> {
+        time.duration_since(date(1970, 1, 1).into()).as_secs().try_into().ok().map(Moment)
     }
 
-    /// Reads a time of day in UTC by a format of strptime(3).
+    /// Reads a time in UTC by a format of strptime(3).
     pub fn in_format(format: &str, text: &str) -> Option<Moment> {
-        Moment::of(Offset::UTC.to_timestamp(jiff::civil::DateTime::strptime(format, text).ok()?).ok()?)
+        Moment::in_utc(DateTime::strptime(format, text).ok()?)
     }
 
     /// `20261120T191500Z`, for names of files.
@@ -74,9 +75,15 @@ impl FromStr for Moment {
 
     /// Also reads the compact form, and Pacemaker's `2026-11-20 20:15:00 +01:00`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let time = text.replace(" +", "+").replace(" -", "-").replace(" Z", "Z").parse().ok();
-        time.and_then(Moment::of).ok_or_else(|| ParseMomentError(excerpt(text)))
+        parse(text).ok_or_else(|| ParseMomentError(excerpt(text)))
     }
+}
+
+fn parse(text: &str) -> Option<Moment> {
+    let (local, zone) = text.split_at(text.rfind(['Z', '+', '-'])?);
+    let (offset, "") = (if zone == "Z" { (Offset::UTC, "") } else { leading_offset(zone)? }) else { return None };
+    let Moment(local) = Moment::in_utc(local.trim_end().parse().ok()?)?;
+    local.checked_add_signed((-offset.seconds()).into()).map(Moment)
 }
 
 /// The offset from UTC that a text begins with, such as `+05:30`, `-0330` or `+02`, and the rest of that text.
@@ -98,6 +105,7 @@ mod tests {
             (951_782_399, "20000228T235959Z"),
             (951_782_400, "20000229T000000Z"),
             (1_795_201_234, "20261120T190034Z"),
+            (253_402_300_799, "99991231T235959Z"),
             (4_107_542_400, "21000301T000000Z"),
         ] {
             assert_eq!(Moment(seconds).compact(), text);

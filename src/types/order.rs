@@ -5,8 +5,8 @@ use std::fmt;
 use super::node::NodeName;
 use super::text::stable_hash;
 
-/// The value of the parameter `request`: `TIME restart NODE [in-place]`, `TIME clone NODE [SOURCE]`, `TIME discard NODE`,
-/// `TIME release NODE STANDBY`, `TIME reload NODE`, `TIME drain NODE SECONDS` or `TIME upgrade NODE STEP PLAN`.
+/// The value of the parameter `request`: `TIME restart NODE [in-place]`, `TIME clone NODE [SOURCE]`, `TIME discard
+/// NODE`, `TIME release NODE STANDBY`, `TIME reload NODE`, `TIME drain NODE SECONDS` or `TIME upgrade NODE STEP PLAN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     /// When it was given, in seconds since 1970 by the clock of `node`.

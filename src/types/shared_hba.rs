@@ -58,8 +58,8 @@ impl SharedHba {
         self.0.iter().map(|line| cut(line).unwrap_or_else(|| line.clone())).collect()
     }
 
-    /// A number that is equal for files that admit the same clients. Each node may have its own lines that keep it from streaming from
-    /// itself.
+    /// A number that is equal for files that admit the same clients. Each node may have its own lines that keep it from
+    /// streaming from itself.
     pub fn fingerprint(&self) -> u64 {
         let is_own =
             |line: &&str| rules(line).iter().any(|it| it.method == "reject" && it.databases == ["replication"]);

@@ -14,8 +14,8 @@ use super::node::NodeName;
 /// A set of nodes.
 pub type Nodes = BTreeSet<NodeName>;
 
-/// The record of synchronous commits: every acknowledged commit is on at least `copies` of `nodes`. It names no primary, so it stays true
-/// across a failover, and nothing has to be written during an outage.
+/// The record of synchronous commits: every acknowledged commit is on at least `copies` of `nodes`. It names no
+/// primary, so it stays true across a failover, and nothing has to be written during an outage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SyncRecord {
     /// The number of copies, the primary's included.
@@ -57,7 +57,7 @@ pub enum Recorded {
 
 impl Recorded {
     /// The record, whichever database it is about.
-    pub fn sync_record(&self) -> Option<&SyncRecord> {
+    pub fn present(&self) -> Option<&SyncRecord> {
         match self {
             Recorded::Present(_, sync_record) => Some(sync_record),
             Recorded::Absent | Recorded::Unreadable(_) => None,

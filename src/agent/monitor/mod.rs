@@ -64,7 +64,7 @@ fn await_election(cx: &Context) -> ExitCode {
 
 fn monitor_server(cx: &mut Context) -> Outcome {
     let probe = cx.request.meta.probe;
-    let (role, session, refusal) = match server::observe_patiently(&cx.node, probe)? {
+    let (role, session, refusal) = match server::observe_until_settled(&cx.node, probe)? {
         Observed::Stopped if probe => return Ok(ExitCode::NotRunning),
         Observed::Stopped => return report_exit(cx),
         Observed::Recovering(mut watch) => return monitor_recovery(cx, &mut watch),

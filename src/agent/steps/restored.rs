@@ -54,7 +54,7 @@ pub fn limit(cx: &Context, vote: Vote, records: Option<&Records>) -> Vote {
 fn is_counted_on(cx: &Context, records: &Records) -> bool {
     records
         .sync_record
-        .sync_record()
+        .present()
         .is_some_and(|sync_record| cx.node.name().ok().is_none_or(|own| sync_record.nodes.contains(&own)))
 }
 

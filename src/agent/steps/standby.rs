@@ -35,18 +35,9 @@ pub fn check_and_repair(cx: &Context, session: &Session) -> Option<Condition> {
         condition = condition.with_other_collation();
     }
     if streams {
-        exclusion::track_stream_or_disqualify(cx, Some(true));
-        candidacy::note_here(cx, Role::Standby, following.timeline);
-        lineage::promise_what_is_followed(cx, following.timeline);
-        forget_what_is_past(cx);
-        sync::candidate::prepare_ahead(cx, session);
-        report::list_kept(cx);
+        while_streaming(cx, session, &following);
     } else {
-        sync::queries::end_if_commits_need_standby(cx, Some(session));
-        exclusion::track_stream_or_disqualify(
-            cx,
-            if following.from_itself { Some(false) } else { progress::streams_by_title(cx.instance()) },
-        );
+        while_not_streaming(cx, session, &following);
     }
     let is_lost = candidacy::note_stream(cx, streams && candidacy::check_and_note_primary(cx));
     // A server that the agent has confined to its timeline will not leave it, and commits may wait for this standby.
@@ -67,12 +58,29 @@ pub fn check_and_repair(cx: &Context, session: &Session) -> Option<Condition> {
     }
 }
 
+/// A standby that streams may be elected, so it is made ready for that.
+fn while_streaming(cx: &Context, session: &Session, following: &Following) {
+    exclusion::track_stream_or_disqualify(cx, Some(true));
+    candidacy::note_here(cx, Role::Standby, following.timeline);
+    lineage::promise_what_is_followed(cx, following.timeline);
+    forget_what_is_past(cx);
+    sync::candidate::prepare_ahead(cx, session);
+    report::list_kept(cx);
+}
+
+/// One that does not may hold up commits, or miss some.
+fn while_not_streaming(cx: &Context, session: &Session, following: &Following) {
+    sync::queries::end_if_commits_need_standby(cx, Some(session));
+    let streams = if following.from_itself { Some(false) } else { progress::streams_by_title(cx.instance()) };
+    exclusion::track_stream_or_disqualify(cx, streams);
+}
+
 fn has_other_collation(cx: &Context, session: &Session) -> bool {
     let major = data_directory::major_version(cx.instance()).unwrap_or_default();
     reads::has_other_collation(session, major, cx.deadline().at_most(CALL)).unwrap_or(false)
 }
 
-/// The part of that which needs no login.
+/// The part of [`check_and_repair`] that needs no login.
 pub fn check_without_login(cx: &Context) {
     if progress::streams_by_title(cx.instance()) == Some(true) {
         forget_what_is_past(cx);

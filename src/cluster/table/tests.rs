@@ -195,7 +195,7 @@ fn modules_with_their_own_parser_read_the_released_texts() {
     let node: NodeName = "srv2".parse().unwrap();
     let at = |timeline, end| Position { timeline: Timeline(timeline), end: Lsn(end) };
     let records = cib.records(&cluster).unwrap();
-    assert_eq!(records.sync_record.sync_record().unwrap().to_string(), "2 of srv1, srv2");
+    assert_eq!(records.sync_record.present().unwrap().to_string(), "2 of srv1, srv2");
     assert_eq!(records.final_positions, [(node.clone(), at(3, 9), Some(SystemId(741)))]);
     assert_eq!(records.confirmed[&node], at(2, 5));
     assert_eq!(records.disqualifications[&node].from, Some(at(3, 4)));
@@ -206,7 +206,7 @@ fn modules_with_their_own_parser_read_the_released_texts() {
     sync_record::enter_epoch_or_copy(&cluster, &SYNC_RECORD_EPOCH.name("pgsql"), "9", &mut found);
     sync_record::enter_epoch_or_copy(&cluster, &SYNC_RECORD_COPY.name("pgsql"), "8 741 2 srv1,srv2", &mut found);
     assert_eq!(found.epoch, Some(9));
-    assert_eq!(found.copy, Some((8, SystemId(741), records.sync_record.sync_record().unwrap().clone())));
+    assert_eq!(found.copy, Some((8, SystemId(741), records.sync_record.present().unwrap().clone())));
 
     let about = "agent=0.1.0|version=15.8|timeline=3|pending=max_connections:100:200|reply=5 done";
     assert_eq!(reports::about_text(&reports::parse_about(about).unwrap()), about);

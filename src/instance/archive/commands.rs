@@ -27,18 +27,17 @@ const READ_SETTING: Duration = Duration::from_secs(60);
 /// How long `restore_command` may take to deliver a file for a comparison.
 const DELIVERY: Duration = Duration::from_secs(60);
 
-/// How long it may take to rename or remove a file.
-const ONE_FILE: Duration = Duration::from_secs(2);
-
 /// `XLOG_BLCKSZ`. With a smaller one, copies are compared up to the end of such a block.
 const PAGE: usize = 8192;
 
-/// Runs a configured command in the data directory, as the server would. After `longest`, the shell terminates it and its
-/// children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.
+/// Runs the command `$1` in the directory `$0`. At `SIGALRM` it terminates its whole process group.
+const UNTIL_ALARM: &str = r#"trap 'trap "" TERM; kill -TERM 0; wait; exit 124' ALRM; (cd "$0" && eval "$1") & wait $!"#;
+
+/// Runs a configured command in the data directory, as the server would. After `longest`, the shell terminates it and
+/// its children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.
 pub(super) fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: Duration) -> Program {
-    const SCRIPT: &str = r#"trap 'trap "" TERM; kill -TERM 0; wait; exit 124' ALRM; (cd "$0" && eval "$1") & wait $!"#;
     let shell = environment::as_server(instance, Program::new("/bin/sh").owned_by(owner)).with_alarm(longest);
-    shell.args(["-c", SCRIPT]).arg(instance.data_directory()).arg(command)
+    shell.args(["-c", UNTIL_ALARM]).arg(instance.data_directory()).arg(command)
 }
 
 /// Whether the archive has the segment in which an instance's WAL ends. False if the archive does not answer in time.
@@ -50,13 +49,13 @@ pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadlin
 
 /// Whether `restore_command` delivers this file in time.
 pub(in crate::instance) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, name, RESTORED, longest) && remove(instance, RESTORED)
+    restore(instance, owner, name, RESTORED, longest) && remove(instance, RESTORED, longest)
 }
 
 /// Like [`is_in_archive`], beside a server that may be restoring a file itself.
 pub(in crate::instance) fn probe(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
     const PROBE: &str = "pg_wal/pgbaton-probe";
-    restore(instance, owner, name, PROBE, longest) && remove(instance, PROBE)
+    restore(instance, owner, name, PROBE, longest) && remove(instance, PROBE, longest)
 }
 
 /// Compares the file at `own` with what `restore_command` delivers under its name. A segment has a `begin`.
@@ -135,11 +134,10 @@ pub fn try_restore_command(instance: &Instance, name: &str, seconds: u64, deadli
     name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.').then_some(())?;
     let command = settings::read_one(instance, "restore_command", deadline).filter(|command| !command.is_empty())?;
     let command = restore_command_for(&command, COPY, name);
-    let command = format!("(\n{command}\n) >/dev/null 2>&1; echo $?");
+    // The shell cleans up, because it may outlast this process.
+    let command = format!("trap 'rm -f {COPY}' EXIT TERM; (\n{command}\n) >/dev/null 2>&1; echo $?");
     let shell = as_server_would(instance, &instance.owner().ok()?, &command, Duration::from_secs(seconds));
-    let status = shell.run_leaving_children(deadline);
-    remove(instance, COPY);
-    status.ok()?.trim().parse().ok()
+    shell.run_leaving_children(deadline).ok()?.trim().parse().ok()
 }
 
 /// Why this node's shell could not run `archive_command`, as far as that shows without running it.
@@ -155,13 +153,15 @@ pub(in crate::instance) fn restore_segment(instance: &Instance, owner: &Owner, n
     let data = instance.data_directory();
     let (restored, segment) = (data.join(RESTORED), data.join("pg_wal").join(name));
     restore(instance, owner, name, RESTORED, longest)
-        && as_owner::run(instance, || fs::rename(restored, segment), Deadline::after(ONE_FILE)).is_ok()
+        && as_owner::run(instance, || fs::rename(restored, segment), Deadline::after(longest)).is_ok()
 }
 
-/// Whether there was a file at this path in the data directory.
-fn remove(instance: &Instance, path: &str) -> bool {
+/// Removes the file at this path in the data directory, and returns whether there was one. A slow disk does not deny
+/// that.
+fn remove(instance: &Instance, path: &str, longest: Duration) -> bool {
     let file = instance.data_directory().join(path);
-    as_owner::run(instance, || fs::remove_file(file), Deadline::after(ONE_FILE)).is_ok()
+    let removed = as_owner::run(instance, || fs::remove_file(file), Deadline::after(longest));
+    matches!(removed, Ok(()) | Err(as_owner::AsOwnerError::Timeout))
 }
 
 /// Whether `restore_command` succeeds when it is asked to copy that file to `path`.
@@ -180,6 +180,15 @@ fn restore(instance: &Instance, owner: &Owner, name: &str, path: &str, longest: 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Nobody waits with a deadline here, as after Pacemaker has killed the action.
+    #[test]
+    fn a_command_that_hangs_ends_with_its_children_by_itself() {
+        let shell = Program::new("/bin/sh").with_alarm(Duration::from_secs(1));
+        // The output ends only when the last of the processes has.
+        let hanging = shell.args(["-c", UNTIL_ALARM, "/", "sleep 600 & sleep 600"]);
+        assert_eq!(hanging.output(Deadline::after(Duration::from_secs(60))).unwrap().status.code(), Some(124));
+    }
 
     const BEGIN: u64 = 5 << 24;
 

@@ -234,6 +234,8 @@ mod tests {
     fn the_end_is_read_as_openssl_prints_it() {
         let end = end_in("notAfter=Feb  2 03:04:05 2036 GMT\nSHA1 Fingerprint=00\n");
         assert_eq!(end.unwrap().plain(), "2036-02-02 03:04:05");
+        // RFC 5280 has this for a certificate that never expires.
+        assert_eq!(end_in("notAfter=Dec 31 23:59:59 9999 GMT"), Some(Moment(253_402_300_799)));
         assert_eq!(end_in("notAfter=Bad time value"), None);
     }
 }

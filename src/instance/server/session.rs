@@ -106,7 +106,7 @@ fn locked_out(instance: &Instance, place: &Place, database: &str, waiter: i32, d
     locked::refusal(instance, place, holder.ok().flatten().and_then(|pid| pid.parse().ok()))
 }
 
-/// Among thousands of clients that reconnect, a login may outlast any patience. A server that has admitted others
+/// Among thousands of clients that reconnect, a login may outlast any time limit. A server that has admitted others
 /// meanwhile is alive, and a restart would only make them all begin again.
 fn await_slow_login(instance: &Instance, session: &Session, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
     let before = processes::logged_in(instance);

@@ -26,7 +26,7 @@ pub struct Arguments {
     /// The resource, if there are several
     #[arg(value_name = "RESOURCE")]
     name: Option<String>,
-    /// off, on or strict [default: on; off if the servers name their own standbys]
+    /// Synchronous commits: off, on or strict [default: on, unless set by hand]
     #[arg(long, value_name = "MODE", hide_possible_values = true, value_parser = ["off", "on", "strict"])]
     sync: Option<String>,
 }

@@ -93,7 +93,7 @@ fn of_quorum_device(context: &Context) -> Option<Sample> {
 fn of_zones(context: &Context) -> Option<Sample> {
     let (cib, primary) = (&context.snapshot.cib, context.snapshot.here.as_ref()?);
     let zones = zones::in_use(cib, &context.definition.parameters())?;
-    let value = zones.protect(primary, cib.records(&context.cluster).ok()?.sync_record.sync_record()).into();
+    let value = zones.protect(primary, cib.records(&context.cluster).ok()?.sync_record.present()).into();
     Some(Sample {
         name: "zone_protected",
         help: "Whether another zone has every acknowledged commit.",

@@ -110,8 +110,8 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
     Ok(resumer)
 }
 
-/// Rule 5 of [`crate::policy::clients::pgbouncer`]. Clients are still served. A PgBouncer that never stops logging in is paused
-/// regardless, since that harms at most the clients that arrive in the milliseconds after `RESUME`.
+/// Rule 5 of [`crate::policy::clients::pgbouncer`]. Clients are still served. A PgBouncer that never stops logging in
+/// is paused regardless, since that harms at most the clients that arrive in the milliseconds after `RESUME`.
 fn end_logins(context: &Context, resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
     let (instance, addresses) = (&resumer.instance, &plan.addresses);
     for (endpoint, size) in &plan.min_pool_sizes {

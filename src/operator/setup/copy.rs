@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use super::fetching::{Backup, Fetching};
+use super::files;
 use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::mount_point::{self, UNFINISHED, contents, is_fixed};
@@ -306,6 +307,7 @@ impl Plan<'_> {
             // Whatever lies beside it in a data directory has been moved out of it, unless that is a whole instance.
             let is_half_moved = unfinished.starts_with(data) && !self.server.paths.exists();
             let moved = if is_half_moved { contents(data) } else { Vec::new() };
+            // The standard library's removal would descend into a mounted volume, and no interrupt would end it.
             let remove = self.as_owner("rm").args(["-rf", "--one-file-system"]).args(self.leftovers());
             let remove = remove.args(moved).arg(&unfinished);
             runner.run("remove an unfinished copy", remove)?;
@@ -319,7 +321,7 @@ impl Plan<'_> {
             let (from, to) = (suffixed(data, suffix), suffixed(&aside, suffix));
             runner.run(
                 &format!("keep what is there as {}", to.display()),
-                self.as_owner("mv").arg("-T").args([from, to]),
+                files::rename_by(&self.server.owner, &from, &to),
             )?;
         }
         let retain = format!("SELECT pg_create_physical_replication_slot('{slot}', true);\n");
@@ -351,7 +353,7 @@ impl Plan<'_> {
         } else {
             self.make_standby(&self.unfinished())?;
             if !is_fixed(data) {
-                runner.run("put the copy in place", self.as_owner("mv").arg("-T").args([&self.unfinished(), data]))?;
+                runner.run("put the copy in place", files::rename_by(&self.server.owner, &self.unfinished(), data))?;
             }
         }
         if is_fixed(data) && (!is_in_place || self.unfinished().exists()) {

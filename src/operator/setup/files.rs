@@ -37,6 +37,25 @@ pub(super) fn remove(path: &str) -> Call {
     Call::of("rm").arg(&path).done_by(move || fs::remove_file(&path))
 }
 
+/// Has `owner` rename a file or directory.
+pub(super) fn rename_by(owner: &Owner, from: &Path, to: &Path) -> Call {
+    let target = to.to_owned();
+    by(owner, Call::by(owner, "mv").arg("-T").args([from, to]), from, move |from| fs::rename(from, &target))
+}
+
+/// Removes the files in a directory.
+pub(super) fn remove_all_in(directory: &'static str) -> Call {
+    Call::of("find").arg(directory).args(["-maxdepth", "1", "-type", "f", "-delete"]).done_by(move || {
+        for entry in fs::read_dir(directory)? {
+            let entry = entry?;
+            if entry.file_type()?.is_file() {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(())
+    })
+}
+
 /// Makes a directory that only its owner may enter, unless it is there.
 pub(super) fn make_directory(owner: &Owner, path: &Path) -> Call {
     let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);

@@ -203,7 +203,7 @@ impl Machine {
                 "stop the one-node cluster of the packages",
                 Call::of("systemctl disable --now pacemaker corosync"),
             )?;
-            runner.run("remove its empty CIB", Call::of("find /var/lib/pacemaker/cib -type f -delete"))?;
+            runner.run("remove its empty CIB", files::remove_all_in("/var/lib/pacemaker/cib"))?;
             let aside = format!("{COROSYNC_CONF}.before-pgbaton");
             runner.run("set its configuration aside", files::rename(COROSYNC_CONF, &aside))?;
         }

@@ -184,11 +184,7 @@ impl Report {
 
     /// Whether the primary's zone may be lost; `None` without zones or without a primary.
     pub(super) fn is_zone_protected(&self) -> Option<bool> {
-        Some(
-            self.zones
-                .as_ref()?
-                .protect(&self.overview.leader()?.name, self.overview.records.sync_record.sync_record()),
-        )
+        Some(self.zones.as_ref()?.protect(&self.overview.leader()?.name, self.overview.records.sync_record.present()))
     }
 
     pub(super) fn timeline(&self, member: &Member) -> Option<Timeline> {
@@ -220,13 +216,13 @@ impl Report {
     /// A standby's `sync_state` on the primary. Where that is hidden, the setting and the record may still tell.
     pub(super) fn sync(&self, member: &Member) -> Option<&str> {
         let primary = self.overview.server(&self.overview.primary().filter(|it| *it != member)?.name)?;
-        let is_claimed =
-            self.overview.records.sync_record.sync_record().map(|sync_record| sync_record.nodes.contains(&member.name));
+        let is_on_record =
+            self.overview.records.sync_record.present().map(|sync_record| sync_record.nodes.contains(&member.name));
         match primary.senders.iter().find(|(name, _)| member.name.is_named(name)) {
             Some((_, state)) if !state.is_empty() => Some(state),
             _ if primary.standby_names.as_deref() == Some("") => Some("async"),
             _ if self.overview.is_silent(&member.name) => None,
-            _ => is_claimed.map(|is_claimed| if is_claimed { "sync" } else { "async" }),
+            _ => is_on_record.map(|is_on_record| if is_on_record { "sync" } else { "async" }),
         }
     }
 }

@@ -176,11 +176,11 @@ fn details(report: &Report) -> Vec<(&'static str, String)> {
     lines.extend(
         records
             .sync_record
-            .sync_record()
+            .present()
             .map(|sync_record| ("commits", format!("each synchronous one is on {sync_record}"))),
     );
     lines.extend(records.final_positions.iter().map(|(node, at, _)| ("stopped", format!("{node} at {at}"))));
-    lines.extend(records.disqualifications.iter().map(|(node, lacks)| ("ruled out", format!("{node}: {lacks}"))));
+    lines.extend(records.disqualifications.iter().map(|(node, why)| ("ruled out", format!("{node}: {why}"))));
     lines.extend(status.members.iter().map(|member| ("node", node_details(report, member))));
     lines
 }

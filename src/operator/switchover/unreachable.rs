@@ -68,7 +68,7 @@ impl Plan {
         if let Some(better) = standbys.into_iter().find(has_more) {
             return Err(refusal(format!("{better} has more WAL than {to}, so only that node can take over at once")));
         }
-        let is_final = overview.records.sync_record.sync_record().is_some_and(|sync_record| sync_record.copies > 1);
+        let is_final = overview.records.sync_record.present().is_some_and(|sync_record| sync_record.copies > 1);
         let plan = Plan {
             from: from.clone(),
             to: to.clone(),

@@ -134,7 +134,7 @@ fn timelines(after: Timeline, up_to: Timeline) -> Ranges {
     Ranges::of(u64::from(after.0) + 1..u64::from(up_to.0) + 1)
 }
 
-/// The part of an extent that 0.4.0 reads: one stretch of archived WAL, and where a gap before that begins.
+/// The first words of a stored extent: one stretch of archived WAL, and where a gap before that begins.
 #[derive(Clone, Copy)]
 struct Outline {
     from: Position,
@@ -293,7 +293,7 @@ mod tests {
         let extent = before.advanced(Queue { refused: &waiting[..1], ..queue(at(4, 12), &waiting) });
         assert_eq!((extent.retain_from, extent.gap(), extent.has(segment(3, 7))), (at(4, 11).end, None, false));
 
-        // 0.4.0 reads the first five words, and must neither take the refused file for archived nor send it for a gap.
+        // The first five words must neither show the refused file as archived nor as a gap.
         let text = extent.to_string();
         assert!(text.starts_with("1 0/8000000 4 0/B000000 - - "), "{text}");
         assert_eq!(text.parse(), Ok(extent));

@@ -49,7 +49,7 @@ pub fn is_due_on_record(before: &Overview, now: &Overview, node: &NodeName) -> b
     // A standby of the primary's own zone, while there is no other.
     let stands_in = commits::mode(now) == Ok(SyncMode::On)
         && now.records.ranks.get(node) != Some(&Rank::Excluded)
-        && now.records.sync_record.sync_record().is_some_and(|sync_record| sync_record.copies == 1);
+        && now.records.sync_record.present().is_some_and(|sync_record| sync_record.copies == 1);
     before.holds_commits(node)
         && !now.holds_commits(node)
         && (is_meant_to_confirm(now, &primary.name, node) || stands_in)

@@ -233,7 +233,7 @@ impl Loss {
         let has_had_data = |node: &NodeName| {
             left.iter().any(|(of, _)| of == node)
                 || records.record.as_ref().is_some_and(|record| record.primary == *node)
-                || records.sync_record.sync_record().is_some_and(|sync_record| sync_record.nodes.contains(node))
+                || records.sync_record.present().is_some_and(|sync_record| sync_record.nodes.contains(node))
         };
         let may_hold = |it: &&Member| it.name != self.source && (before.is_expected(it) || has_had_data(&it.name));
         let others = before.status.members.iter().filter(may_hold);
@@ -247,7 +247,7 @@ impl Loss {
         let has_confirmed = records.confirmed.values().all(|confirmed| *confirmed <= self.survives);
         let has_fork = self.given_up.iter().any(|(_, beyond)| *beyond == Beyond::OwnTimeline);
         let recorded = records.sync_record.for_system(|| before.server(&self.source).map(|server| server.system));
-        recorded.sync_record().filter(|_| keeps_records && has_confirmed && !has_fork).cloned()
+        recorded.present().filter(|_| keeps_records && has_confirmed && !has_fork).cloned()
     }
 }
 

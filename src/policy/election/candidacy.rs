@@ -195,8 +195,8 @@ pub enum Objection {
 
 /// The objection to a node, if any; `timeline` is where its WAL ends, if known.
 pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnRecord) -> Option<Objection> {
-    if let Some(lacks) = on_record.disqualifications.get(node) {
-        return Some(Objection::Disqualified(lacks.clone()));
+    if let Some(disqualification) = on_record.disqualifications.get(node) {
+        return Some(Objection::Disqualified(disqualification.clone()));
     }
     let ((primary, theirs), ours) = (on_record.last.as_ref()?, timeline?);
     let witnessed = on_record.witnessed.get(node).is_some_and(|witnessed| witnessed >= theirs);

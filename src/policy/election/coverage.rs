@@ -63,7 +63,7 @@ pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, 
         return Verdict::Barred { objection };
     }
     if let Verdict::Promote(grounds) = &mut verdict {
-        grounds.sync_record = recorded.sync_record().cloned();
+        grounds.sync_record = recorded.present().cloned();
     }
     verdict
 }
@@ -74,14 +74,13 @@ pub fn is_unacknowledged(left: Position, ours: Position, recorded: &Recorded, re
     let vouches = |(node, at, _): &(NodeName, Position, _)| {
         is_reached(node) && at.timeline == left.timeline && final_position::covers(*at, left)
     };
-    recorded.sync_record().is_some_and(|sync_record| sync_record.copies > 1)
-        && records.final_positions.iter().any(vouches)
+    recorded.present().is_some_and(|sync_record| sync_record.copies > 1) && records.final_positions.iter().any(vouches)
 }
 
 /// The position with which a node's disqualification lapses, if it can.
 pub fn lapses_at(node: &NodeName, records: &Records) -> Option<Position> {
     let recorded = records.sync_record.for_system(|| Some(records.record.as_ref()?.system));
-    recorded.sync_record().filter(|sync_record| sync_record.copies > 1 && sync_record.nodes.contains(node))?;
+    recorded.present().filter(|sync_record| sync_record.copies > 1 && sync_record.nodes.contains(node))?;
     records.disqualifications.get(node)?.from
 }
 

@@ -121,13 +121,8 @@ pub fn interruption(overview: &Overview) -> Option<String> {
 
 /// Without monitors, a primary records no standby as left behind. The record of synchronous commits stays true.
 pub fn unwatched_loss(overview: &Overview) -> Option<String> {
-    let last = overview
-        .records
-        .record
-        .as_ref()
-        .filter(|_| overview.records.sync_record.sync_record().is_none())?
-        .primary
-        .as_str();
+    let last =
+        overview.records.record.as_ref().filter(|_| overview.records.sync_record.present().is_none())?.primary.as_str();
     (overview.status.member(last)?.presence != Presence::Online && overview.status.is_unwatched(last))
         .then(|| format!("the last primary {last} is away, and nobody has watched whether the standbys kept up"))
 }
@@ -152,7 +147,7 @@ fn planned_interruption(overview: &Overview) -> Option<String> {
 pub fn loss(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String {
     let best = if let Verdict::CatchUp { from, .. } = verdict { from } else { winner };
     let recorded = overview.records.sync_record.for_system(|| overview.server(winner).map(|server| server.system));
-    match (recorded.sync_record(), overview.behind(best).map(size)) {
+    match (recorded.present(), overview.behind(best).map(size)) {
         (Some(sync_record), _) => format!("no synchronous commit that was acknowledged: each is on {sync_record}"),
         (None, Some(bytes)) => {
             format!("what {best} has not received by then: {bytes} at {} UTC", overview.at.time_of_day())

@@ -258,7 +258,7 @@ fn absent_majority(facts: &ClusterFacts) -> Option<Vec<&NodeName>> {
 
 pub(super) fn zones(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (Some(zones), Some(primary)) = (&facts.zones, facts.overview.leader()) else { return only_if(false) };
-    if let Some(complaint) = zones.complaint(&primary.name, facts.overview.records.sync_record.sync_record()) {
+    if let Some(complaint) = zones.complaint(&primary.name, facts.overview.records.sync_record.present()) {
         findings.warn(complaint);
     }
     Ok(())

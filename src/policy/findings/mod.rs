@@ -1,7 +1,7 @@
 //! What is wrong with the cluster, what cures it, and what must not be done meanwhile?
 //!
-//! [`table::TABLE`] has every rule. A rule reads [`facts::ClusterFacts`], and enters what it finds in a [`finding::FindingList`]. The
-//! commands differ only in the facts that they gather, and in their view of the result:
+//! [`table::TABLE`] has every rule. A rule reads [`facts::ClusterFacts`], and enters what it finds in a
+//! [`finding::FindingList`]. The commands differ only in the facts that they gather, and in their view of the result:
 //!
 //! | view | has | used by |
 //! |---|---|---|

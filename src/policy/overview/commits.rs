@@ -85,9 +85,8 @@ pub fn without(overview: &Overview, primary: &NodeName, gone: &[NodeName]) -> Co
     }
     // The record leaves out those in the present primary's zone, however well they keep up.
     let is_left_out = |node| overview.leader().is_some_and(|leader| !is_meant_to_confirm(overview, &leader.name, node));
-    let is_fit = |node| {
-        overview.records.sync_record.sync_record().is_none() || overview.holds_commits(node) || is_left_out(node)
-    };
+    let is_fit =
+        |node| overview.records.sync_record.present().is_none() || overview.holds_commits(node) || is_left_out(node);
     let left = standbys.into_iter().filter(|node| is_meant_to_confirm(overview, primary, node) && is_fit(node)).count();
     let needed = parameters.sync_standbys().unwrap_or(1);
     if left >= needed {

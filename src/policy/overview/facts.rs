@@ -162,7 +162,7 @@ impl Overview {
 
     /// Whether the record of synchronous commits counts on this node.
     pub fn holds_commits(&self, node: &NodeName) -> bool {
-        self.records.sync_record.sync_record().is_some_and(|sync_record| sync_record.nodes.contains(node))
+        self.records.sync_record.present().is_some_and(|sync_record| sync_record.nodes.contains(node))
     }
 
     /// Whether the CIB says anything about the present.

@@ -26,12 +26,13 @@ pub fn activity_of(plan: &Plan) -> Activity {
     }
 }
 
-/// That state, with the reason why the instance is degraded.
-pub fn condition_of(plan: &Plan) -> Condition {
+/// That state, with the reason why the instance is degraded. While a worker copies, its `speed` is the reason.
+pub fn condition_of(plan: &Plan, speed: Option<Speed>) -> Condition {
     let activity = activity_of(plan);
     let failure = plan.failures.last.as_deref().unwrap_or("see the system log");
     let gets_on = matches!(activity, Activity::Rewinding | Activity::Cloning(_));
     let reason = match plan.work {
+        _ if let (Activity::Cloning(_), Some(speed)) = (&activity, speed) => speed.to_string(),
         Work::AwaitPrimary => "the data directory is empty and waits for a primary to be cloned from".to_owned(),
         Work::Rewind(_) if gets_on => "the instance is being rewound and will stream afterwards".to_owned(),
         Work::Clone(_) if gets_on => BEING_CLONED.to_owned(),
@@ -39,14 +40,6 @@ pub fn condition_of(plan: &Plan) -> Condition {
         Work::Clone(_) => format!("the instance cannot be cloned: {failure}"),
     };
     Condition::degraded_standby(activity, reason)
-}
-
-/// Like `condition_of`, while a worker may copy. Its speed is the reason then.
-pub fn condition_with(plan: &Plan, speed: Option<Speed>) -> Condition {
-    match (activity_of(plan), speed) {
-        (cloning @ Activity::Cloning(_), Some(speed)) => Condition::degraded_standby(cloning, speed.to_string()),
-        _ => condition_of(plan),
-    }
 }
 
 /// The state of an instance that cannot follow and is not repaired.

@@ -86,12 +86,13 @@ impl Memory {
         self.waits.observe(look, since)
     }
 
-    /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the record that the setting keeps.
+    /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the record that the setting
+    /// keeps.
     pub fn note_confirmed(&mut self, look: &Look, timeline: Option<Timeline>, kept: Option<&SyncRecord>) {
-        let is_claimed = kept.is_some_and(|sync_record| sync_record.copies > 1);
+        let is_on_record = kept.is_some_and(|sync_record| sync_record.copies > 1);
         let end = look.confirmed_end().filter(|end| Some(*end) > self.fork);
         let now = timeline.zip(end).map(|(timeline, end)| Position { timeline, end });
-        self.confirmed = self.confirmed.max(now.filter(|_| is_claimed)).filter(|_| look.makes_commits_wait());
+        self.confirmed = self.confirmed.max(now.filter(|_| is_on_record)).filter(|_| look.makes_commits_wait());
     }
 
     /// Forgets all before a promotion at `ours`. No standby may ever reach the new primary, so that position stands in for

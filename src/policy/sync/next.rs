@@ -2,11 +2,11 @@
 //!
 //! | | step |
 //! |---|---|
-//! | the record is unreadable, or the setting does not keep it true | claim only what is true under any setting: `1 of` the primary |
+//! | the record is unreadable, or the setting does not keep it true | record only what is true under any setting: `1 of` the primary |
 //! | the record allows the target | set it |
 //! | the setting differs from the target | add the target's nodes to the record, and lower it as far as necessary |
 //! | the setting is the target, and the record says so | done |
-//! | the record that the setting keeps may be recorded | record it |
+//! | the strongest record that the setting keeps true may be written | write it |
 //! | otherwise | have the standbys confirm that they hold all earlier commits |
 //!
 //! Nothing is remembered between steps, so the agent may be killed between any two.
@@ -48,7 +48,7 @@ pub enum Step {
 pub fn next(facts: StepFacts<'_>) -> Step {
     let StepFacts { own, setting, recorded, target, confirmed } = facts;
     let (alone, none) = (SyncRecord::alone(own), StandbyNames::NONE);
-    let (sync_record, present) = (recorded.sync_record().unwrap_or(&alone), setting.unwrap_or(&none));
+    let (sync_record, present) = (recorded.present().unwrap_or(&alone), setting.unwrap_or(&none));
     if matches!(recorded, Recorded::Unreadable(_)) || !may_set(own, present, sync_record) {
         return Step::Retract;
     }
@@ -56,7 +56,7 @@ pub fn next(facts: StepFacts<'_>) -> Step {
     if setting != Some(target) {
         return towards(own, target, sync_record, &goal);
     }
-    if recorded.sync_record() == Some(&goal) || !goal.is_possible() {
+    if recorded.present() == Some(&goal) || !goal.is_possible() {
         Step::Done
     } else if may_record(own, &[present], (sync_record, &goal), confirmed) {
         Step::Record(goal)

@@ -98,7 +98,7 @@ pub fn plan(facts: SyncFacts<'_>) -> Plan {
     let wish = &Wish { method, ..*wish };
     let target = target(wish, &eligible(&nameable, known, wish), &counting, named);
     let confirmed = facts.confirmed.filter(|(under, _)| Some(under) == setting.as_ref()).map(|(_, nodes)| nodes);
-    let step = match known.recorded.sync_record() {
+    let step = match known.recorded.present() {
         Some(sync_record) if sync_record.nodes.iter().any(|node| is_disowned(node, &standings)) => Step::Retract,
         Some(_) | None => next(next::StepFacts {
             own,
@@ -111,7 +111,7 @@ pub fn plan(facts: SyncFacts<'_>) -> Plan {
     let is_stuck = setting.as_ref().is_some_and(|setting| are_too_few(setting, &standings));
     let kept = known
         .recorded
-        .sync_record()
+        .present()
         .filter(|sync_record| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), sync_record));
     let is_silent = |node| look.sender(node).is_none_or(|sender| look.progress(sender) < stalled);
     Plan {

@@ -39,7 +39,7 @@ impl Found {
     pub fn is_intact(&self) -> bool {
         match &self.copy {
             Some((epoch, ..)) => self.epoch == Some(*epoch),
-            None => self.epoch.is_none() || self.recorded.sync_record().is_none(),
+            None => self.epoch.is_none() || self.recorded.present().is_none(),
         }
     }
 

@@ -129,7 +129,7 @@ pub fn trusted(ours: Position, votes: &[(NodeName, Vote)]) -> Nodes {
 /// no say in it. A record binds even under `sync=off`, until a primary has removed it.
 pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, trusted: &Nodes) -> Option<StandbyNames> {
     let alone = wish.map(|_| SyncRecord::alone(candidate));
-    let sync_record = known.recorded.sync_record().or(alone.as_ref())?;
+    let sync_record = known.recorded.present().or(alone.as_ref())?;
     let (needed, method) = (needed(candidate, sync_record), wish.map_or(SyncMethod::Any, |wish| wish.method));
     let may_name = |node: &&NodeName| match needed {
         _ if *node == candidate => false,

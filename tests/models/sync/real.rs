@@ -210,7 +210,7 @@ impl Real {
     }
 
     pub(crate) fn protects(&self, zones: &Zones, primary: Node, record: Record) -> bool {
-        zones.protect(&self.names[primary.0], self.recorded(record).sync_record())
+        zones.protect(&self.names[primary.0], self.recorded(record).present())
     }
 
     /// The voters that a candidate at this position may name.

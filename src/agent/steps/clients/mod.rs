@@ -1,4 +1,5 @@
-//! Waking the clients of a lost primary, as [`crate::policy::clients::connections`] describes. Nothing here fails an action.
+//! Waking the clients of a lost primary, as [`crate::policy::clients::connections`] describes. Nothing here fails an
+//! action.
 
 pub mod listing;
 pub mod notes;

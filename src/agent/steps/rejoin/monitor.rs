@@ -22,9 +22,10 @@ use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::rejoin::attempt::Attempt;
+use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_hand};
 use crate::policy::rejoin::plan::Plan;
-use crate::policy::rejoin::shown::{activity_of, condition_with, kind_of_work};
+use crate::policy::rejoin::shown::{activity_of, condition_of, kind_of_work};
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
 use crate::policy::upgrade::plan::Method;
 use crate::survey::directory::change_of;
@@ -58,7 +59,7 @@ fn monitor_interrupted(cx: &Context, old: &Plan) -> Result<ExitCode, Failure> {
     };
     match next {
         Ok(next) => {
-            worker::start(cx, &next)?;
+            worker::start(cx, &next, Disposal::KeepAside)?;
             Ok(report_progress(cx, &next))
         }
         Err(refused) => note_refusal(cx, old, &refused.to_string()),
@@ -153,7 +154,7 @@ fn recovering() -> Condition {
 
 /// Publishes the state of the rejoin, and returns the monitor's exit code.
 fn report_progress(cx: &Context, plan: &Plan) -> ExitCode {
-    let condition = condition_with(plan, progress::speed(cx.instance(), plan.ticket));
+    let condition = condition_of(plan, progress::speed(cx.instance(), plan.ticket));
     // `reinit --discard` says by this what would be lost.
     if let (Activity::CloningFails, Some(text)) = (activity_of(plan), condition.degraded.clone()) {
         reason_kind::publish(cx, &Reason { kind: kind_of_work(&plan.work), text });
@@ -176,7 +177,7 @@ fn clone_or_keep_waiting(cx: &Context, plan: &Plan) -> Result<ExitCode, Failure>
             let clone = plan::repair(cx, &Trouble::Empty, &primary, None)?;
             // Linking takes a moment, and the cluster has no other standby until the next monitor.
             if !is_to_link(cx) {
-                worker::start(cx, &clone)?;
+                worker::start(cx, &clone, Disposal::KeepAside)?;
             } else if worker::run(cx, &clone)? == Awaited::Finished {
                 return rejoin_done(cx);
             }

@@ -13,6 +13,7 @@ use crate::instance::files::settings;
 use crate::instance::server::{replay, upstream};
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::archive::{Before, FromArchive, Look, from_archive};
+use crate::policy::rejoin::discard::Disposal;
 use crate::policy::rejoin::plan::Plan;
 use crate::policy::rejoin::shown::{activity_in, condition_of};
 use crate::policy::rejoin::standing::{Trouble, was_cloned_in_vain};
@@ -39,8 +40,8 @@ pub fn repair_or_refuse(
         }
         Ok(plan) => {
             stopping::stop_for_restart(cx)?;
-            worker::start(cx, &plan)?;
-            Ok(condition_of(&plan))
+            worker::start(cx, &plan, Disposal::KeepAside)?;
+            Ok(condition_of(&plan, None))
         }
     }
 }

@@ -154,9 +154,9 @@ fn set_to_work(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure>
     if processes::is_running(cx.instance()) {
         stopping::stop_for_restart(cx)?;
     }
-    worker::start_with(cx, plan, wish)?;
+    worker::start(cx, plan, wish)?;
     await_checks(cx)?;
-    let condition = condition_of(plan);
+    let condition = condition_of(plan, None);
     // Or the progress of an earlier clone would pass for this one's.
     report::publish_reason(cx, &condition.state.to_string(), &condition);
     report::show_at_once(cx, &condition.state);

@@ -31,13 +31,8 @@ pub(super) enum Awaited {
     Unfinished,
 }
 
-/// Starts the worker for this plan, without waiting for it.
-pub(super) fn start(cx: &Context, plan: &Plan) -> Result<(), Failure> {
-    start_with(cx, plan, Disposal::KeepAside)
-}
-
-/// Like `start`, with what an administrator wishes for the old data.
-pub(super) fn start_with(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
+/// Starts the worker for this plan, without waiting for it. `wish` is what becomes of the old data.
+pub(super) fn start(cx: &Context, plan: &Plan, wish: Disposal) -> Result<(), Failure> {
     // The worker removes old kept directories, and as the system user it cannot see who else works in one.
     let plan = Plan { worked_in: supervisor::kept_and_worked_in(cx.instance()), ..plan.clone() };
     let mut marker = Marker::from(&plan);
@@ -57,7 +52,7 @@ pub(super) fn start_with(cx: &Context, plan: &Plan, wish: Disposal) -> Result<()
 
 /// Starts the worker and waits a while for it to finish.
 pub(super) fn run(cx: &Context, plan: &Plan) -> Result<Awaited, Failure> {
-    start(cx, plan)?;
+    start(cx, plan, Disposal::KeepAside)?;
     await_beginning(cx, plan)?;
     await_end(cx, plan)
 }

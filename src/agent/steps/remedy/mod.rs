@@ -2,8 +2,8 @@
 //!
 //! A monitor comes here when [`health`] finds replay stalled, when the stream is lost, or while the server is in
 //! recovery. So does the post-promote notification of a failover. Then [`facts`] gathers what is known, and [`decide`]
-//! picks the remedy: the table of causes is in [`crate::policy::standby::remedy`]. [`restart`] has the conditions that every
-//! restart must meet.
+//! picks the remedy: the table of causes is in [`crate::policy::standby::remedy`]. [`restart`] has the conditions that
+//! every restart must meet.
 //!
 //! Elsewhere a standby is restarted only
 //!
@@ -62,7 +62,7 @@ pub fn for_rejoined_server(cx: &Context, done: &Plan) -> Result<Option<Condition
     let is_cut_off = candidacy::note_stream(cx, false);
     if is_cut_off && cx.comparison().is_futile(done).or_warn(None).is_some() {
         stopping::stop_for_restart(cx)?;
-        return Ok(Some(condition_of(done)));
+        return Ok(Some(condition_of(done, None)));
     }
     let found = facts::of_rejoined_server(cx, is_cut_off)?;
     let has_primary = found.primary.is_some();

@@ -59,7 +59,7 @@ pub(super) fn run(
             Launching::on_timeline(target)
         }
         Cause::HangingArchive => Launching::without_archive(),
-        Cause::TornRecord => Launching::on_course(cx),
+        Cause::TornRecord => Launching::already_compared(cx),
         Cause::Stalled | Cause::ObsoleteOverrides(_) => Launching::default(),
     };
     stop(cx, occasion)?;
@@ -69,7 +69,7 @@ pub(super) fn run(
     // Until the stop, its archive could deliver more of the old timeline.
     if let Some((own, primary)) = unpublished {
         launching = match cx.comparison().of_stopped(&primary) {
-            Ok(None) => Launching::on_course(cx),
+            Ok(None) => Launching::already_compared(cx),
             Ok(Some(_)) | Err(_) => Launching::confined_to(own),
         };
     }

@@ -54,7 +54,7 @@ impl Launching {
     }
 
     /// For the restart of a running standby whose WAL is known to lead to the primary's timeline.
-    pub fn on_course(cx: &Context) -> Launching {
+    pub fn already_compared(cx: &Context) -> Launching {
         Launching { is_compared: true, without_archive: overrides::runs_without_archive(cx), ..Launching::default() }
     }
 

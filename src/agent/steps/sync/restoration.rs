@@ -14,9 +14,7 @@ use crate::types::Role;
 pub fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Records, ClusterError> {
     let (records, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
     let maintained = match (role, mode::wish(cx)) {
-        (Role::Primary, Ok(Some(_))) if records.sync_record.sync_record().is_some() => {
-            restore(cx, &found, true, deadline)
-        }
+        (Role::Primary, Ok(Some(_))) if records.sync_record.present().is_some() => restore(cx, &found, true, deadline),
         (Role::Primary, Ok(None)) if found.is_left_over() => sync_record::remove(cx.cluster(), deadline),
         _ if !found.is_intact() => restore(cx, &found, false, deadline),
         _ => Ok(()),

@@ -163,14 +163,11 @@ pub fn prepare_handover(cx: &Context) {
     }
     let voters: Nodes = planned.present_at_promotion().into_iter().collect();
     let known = survey::sync::known(&cx.node, cx.deadline().at_most(ONE_LOOK)).known().unwrap_or_default();
-    if known.recorded.sync_record().is_some_and(|sync_record| !covers(&voters, sync_record))
-        && is_the_clusters_primary(cx)
+    if known.recorded.present().is_some_and(|sync_record| !covers(&voters, sync_record)) && is_the_clusters_primary(cx)
     {
         // Only the record has the remote ones.
-        let all = known
-            .nodes
-            .iter()
-            .chain(known.recorded.sync_record().into_iter().flat_map(|sync_record| &sync_record.nodes));
+        let all =
+            known.nodes.iter().chain(known.recorded.present().into_iter().flat_map(|sync_record| &sync_record.nodes));
         let leaving = Vec::from_iter(all.filter(|node| !voters.contains(*node)).cloned().collect::<Nodes>());
         cx.notes.change(|notes| notes.sync.memory.handover = Some(ms_since_boot()));
         let (mut pace, time_limit) = (Pace::up_to(TIME / 8), cx.deadline().at_most(cx.deadline().remaining() / 3));

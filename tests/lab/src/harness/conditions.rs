@@ -95,7 +95,6 @@ impl Condition {
 
 /// The condition ends when this is dropped.
 #[derive(Debug)]
-#[must_use]
 pub(crate) struct Imposed<'a>(&'a Lab);
 
 impl Lab {

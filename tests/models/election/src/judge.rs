@@ -8,7 +8,6 @@ use crate::words::node as name;
 ///
 /// The promotions have numbers in the order in which they were. One on the own side that is later than all that is on
 /// the other side has given that up, and was judged for it. One that a person made by hand gives nothing up.
-#[must_use]
 pub fn lacks(state: &State, ours: At, theirs: At) -> bool {
     let wal = &state.wal;
     let common = wal.common(ours, theirs);

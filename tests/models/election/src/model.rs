@@ -78,19 +78,16 @@ pub struct Cluster {
 
 impl Cluster {
     /// A cluster that obeys the agent's rules.
-    #[must_use]
     pub fn new(settings: Settings) -> Cluster {
         Cluster::with(settings, Rules::default())
     }
 
     /// A cluster that obeys other ones.
-    #[must_use]
     pub fn with(settings: Settings, rules: Rules) -> Cluster {
         Cluster { settings, advisor: Advisor::new(rules, settings.rejoin, settings.preferred) }
     }
 
     /// Every node has an empty WAL's worth of data, the first is the primary, and all is well.
-    #[must_use]
     pub fn at_full_strength(&self) -> State {
         let Settings { nodes, rows, faults, lapses, slips, .. } = self.settings;
         let mut state = State { count: nodes, rows, faults, lapses, slips, ..State::default() };
@@ -109,7 +106,6 @@ impl Cluster {
     }
 
     /// Everything that may happen.
-    #[must_use]
     pub fn all_steps(&self, state: &State) -> Vec<(Step, Result<State, String>)> {
         let mut to = steps::Found::default();
         steps::all(self, state, &mut to);

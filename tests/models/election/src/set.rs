@@ -65,31 +65,26 @@ impl<T: Copy + Eq + Hash> Default for IndexSet<T> {
 
 impl<T: Copy + Eq + Hash> IndexSet<T> {
     /// An empty one.
-    #[must_use]
     pub fn new() -> Self {
         IndexSet { elements: Vec::new(), places: vec![0; 1 << 12] }
     }
 
     /// How many elements there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.elements.len()
     }
 
     /// Whether there is none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.elements.is_empty()
     }
 
     /// The element with this number.
-    #[must_use]
     pub fn at(&self, number: usize) -> T {
         self.elements[number]
     }
 
     /// The number of an element.
-    #[must_use]
     pub fn number_of(&self, element: &T) -> Option<usize> {
         let place = self.place_of(element);
         (self.places[place] as usize).checked_sub(1)

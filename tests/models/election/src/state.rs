@@ -283,7 +283,6 @@ fn maybe(writer: &mut Writer, at: Option<At>) {
 
 impl State {
     /// In few words.
-    #[must_use]
     pub fn pack(&self) -> Packed {
         let mut to = Writer { words: [0; 9], at: 0 };
         self.wal.0.iter().skip(1).for_each(|record| to.put(u64::from(record.0), 13));
@@ -303,7 +302,6 @@ impl State {
     }
 
     /// The opposite.
-    #[must_use]
     pub fn unpack(words: &Packed) -> State {
         let mut from = Reader { words, at: 0 };
         let mut state = State::default();
@@ -452,13 +450,11 @@ impl State {
     }
 
     /// The promoted node, as far as its instance says.
-    #[must_use]
     pub fn primary(&self) -> Option<u8> {
         self.nodes_where(|node| node.up && node.instance == Instance::Primary).next()
     }
 
     /// A node.
-    #[must_use]
     pub fn node(&self, number: u8) -> &Node {
         &self.nodes[usize::from(number)]
     }

@@ -89,19 +89,16 @@ impl Tree {
     }
 
     /// The kind of a record.
-    #[must_use]
     pub fn kind(&self, at: At) -> Kind {
         self.record(at).kind()
     }
 
     /// The timeline of a record.
-    #[must_use]
     pub fn timeline(&self, at: At) -> u8 {
         self.record(at).timeline()
     }
 
     /// Whether a record's client was told that it is safe.
-    #[must_use]
     pub fn is_acknowledged(&self, at: At) -> bool {
         self.record(at).0 >> 11 & 1 != 0
     }
@@ -112,7 +109,6 @@ impl Tree {
     }
 
     /// Whether the timeline that begins here was made by a person.
-    #[must_use]
     pub fn is_hand_made(&self, at: At) -> bool {
         self.record(at).0 >> 12 & 1 != 0
     }
@@ -123,13 +119,11 @@ impl Tree {
     }
 
     /// The record before this one.
-    #[must_use]
     pub fn parent(&self, at: At) -> At {
         self.record(at).parent()
     }
 
     /// How many records there are before the end of this one.
-    #[must_use]
     pub fn depth(&self, mut at: At) -> u8 {
         let mut depth = 1;
         while at != 0 {
@@ -149,25 +143,21 @@ impl Tree {
     }
 
     /// Whether WAL that ends at `holder` contains `wanted`.
-    #[must_use]
     pub fn has(&self, holder: At, wanted: At) -> bool {
         wanted == 0 || self.way_back(holder).any(|at| at == wanted)
     }
 
     /// The last record that both have.
-    #[must_use]
     pub fn common(&self, one: At, other: At) -> At {
         self.way_back(one).find(|at| self.has(other, *at)).unwrap_or(0)
     }
 
     /// The record after `from` on the way to `to`.
-    #[must_use]
     pub fn next_towards(&self, from: At, to: At) -> Option<At> {
         self.way_back(to).find(|at| self.parent(*at) == from).filter(|_| from == 0 || self.has(to, from))
     }
 
     /// The record that begins the timeline of this one; 0 when that is before everything that is told apart.
-    #[must_use]
     pub fn begin_of_timeline(&self, at: At) -> At {
         self.way_back(at).find(|at| self.kind(*at) == Kind::Promotion).unwrap_or(0)
     }

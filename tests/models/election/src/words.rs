@@ -4,19 +4,16 @@ use crate::state::{Configuration, Disqualification, Instance, Level, Marker, Nod
 use crate::wal::{At, Kind, Tree};
 
 /// The name of a node.
-#[must_use]
 pub fn node(number: u8) -> String {
     format!("srv{}", number + 1)
 }
 
 /// Some nodes.
-#[must_use]
 pub fn nodes(numbers: &[u8]) -> String {
     numbers.iter().map(|number| node(*number)).collect::<Vec<_>>().join(" and ")
 }
 
 /// The situation in one line.
-#[must_use]
 pub fn state(state: &State) -> String {
     let mut words: Vec<_> =
         (0..state.count).map(|number| format!("{} {}", node(number), of_node(state, state.node(number)))).collect();

@@ -123,7 +123,7 @@ fn every_stored_marker_opens_whole_and_means_what_it_did() {
         assert_eq!(plan.work.is_untouched(), sample.untouched, "{marker:#?}");
         assert_eq!(plan.work.expects_rewound_directory(), sample.expects_rewound, "{marker:#?}");
         assert_eq!(plan.work.is_done(), marker.phase == Phase::Done, "{marker:#?}");
-        assert_eq!(condition_of(&plan).state.to_string(), sample.state, "{marker:#?}");
+        assert_eq!(condition_of(&plan, None).state.to_string(), sample.state, "{marker:#?}");
         // Only an interrupted rejoin is asked how far it has got.
         if !matches!(marker.phase, Phase::Waiting | Phase::Done) {
             assert_eq!(format!("{:?}", Progress::of(&plan.work)), sample.progress, "{marker:#?}");
@@ -137,7 +137,7 @@ fn every_stored_marker_opens_whole_and_means_what_it_did() {
     assert_eq!(steps.len(), 12, "the wait, six steps of a rewind and five of a clone all occur");
 }
 
-/// Whatever the agent plans next: the first kept directory is remembered, and half a directory never passes for whole.
+/// Whatever the agent plans next: a kept directory is remembered, and half a directory never passes for whole.
 #[test]
 fn a_stored_rejoin_goes_on_without_forgetting_what_it_has_changed() {
     let primary = &primary();
@@ -154,7 +154,8 @@ fn a_stored_rejoin_goes_on_without_forgetting_what_it_has_changed() {
         for next in next {
             let stored = Marker::from(&next);
             assert_eq!(Plan::from(&stored), next, "after {marker:#?}");
-            assert_eq!(stored.first_kept(), marker.first_kept(), "after {marker:#?}");
+            let kept: Vec<_> = marker.kept_before.iter().chain(&marker.kept).collect();
+            assert!(stored.first_kept().map_or(kept.is_empty(), |first| kept.contains(&first)), "after {marker:#?}");
             assert!(!is_half_made || !stored.is_untouched(), "after {marker:#?}");
         }
     }

@@ -146,13 +146,11 @@ impl Found {
 }
 
 /// What the manual leaves to a person, who then bears the loss.
-#[must_use]
 pub fn decisions(state: &State) -> Vec<(Step, State)> {
     people::decisions(state)
 }
 
 /// Whether Pacemaker leaves the primary where it is.
-#[must_use]
 pub fn stays(state: &State) -> bool {
     state.primary().is_some_and(|primary| pacemaker::best(state).contains(&primary))
 }

@@ -93,7 +93,6 @@ fn held(cluster: &Cluster, state: &State, number: u8) -> State {
 }
 
 /// What the manual leaves to a person, who then bears the loss.
-#[must_use]
 pub(super) fn decisions(state: &State) -> Vec<(Step, State)> {
     let mut decisions = Vec::new();
     for number in 0..state.count {

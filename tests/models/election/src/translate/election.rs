@@ -145,7 +145,6 @@ impl Advisor {
     }
 
     /// Whether some round has taken the step of this name.
-    #[must_use]
     pub fn has_taken(&self, step: &str) -> bool {
         self.taken.borrow().contains(step)
     }
@@ -191,7 +190,6 @@ impl Advisor {
     }
 
     /// The score with which a node that stays down at its start asks to be picked; `None` if it is not the last primary.
-    #[must_use]
     pub fn score_while_waiting(&self, state: &State, number: u8) -> Option<Level> {
         let (own, node) = (self.name(number), state.node(number));
         let timeline = Timeline(state.wal.timeline(node.tip).into());

@@ -99,7 +99,6 @@ pub struct Advisor {
 
 impl Advisor {
     /// An advisor with these rules. `preferred` has the highest `failover_priority`.
-    #[must_use]
     pub fn new(rules: Rules, rejoin: Rejoin, preferred: Option<u8>) -> Advisor {
         let preferred = preferred.map(|node| name(node.into()));
         Advisor {
@@ -120,7 +119,6 @@ impl Advisor {
     }
 
     /// The rules.
-    #[must_use]
     pub fn rules(&self) -> &Rules {
         &self.rules
     }
@@ -130,7 +128,6 @@ impl Advisor {
     }
 
     /// Among whom a promotion is decided at its last moment.
-    #[must_use]
     pub fn electorate(&self, state: &State) -> u8 {
         let voted = |node: &Node| !matches!(node.paper, Paper::None | Paper::Left(_));
         let mut key = Key::new();
@@ -146,7 +143,6 @@ impl Advisor {
 
     /// What the stopped instance of this node leaves, and whether that is permanent: what it has told, the record that its
     /// shutdown has written, or its end.
-    #[must_use]
     pub fn left(&self, state: &State, number: u8, stopped: Stopped) -> Option<(At, bool)> {
         let node = state.node(number);
         let reported = match node.paper {
@@ -170,7 +166,6 @@ impl Advisor {
     }
 
     /// Whether nobody needs to know any more what this node left: it is the primary, or streams from it.
-    #[must_use]
     pub fn is_overtaken(&self, state: &State, number: u8) -> bool {
         let timeline = |at: At| Timeline(u32::from(state.wal.timeline(at)));
         let (own, node) = (self.name(number), state.node(number));
@@ -288,7 +283,6 @@ impl Advisor {
     }
 
     /// What on record speaks against this node.
-    #[must_use]
     pub fn objection(&self, state: &State, node: u8) -> Option<Objection> {
         let timeline = state.wal.timeline(state.node(node).tip);
         remembered(&self.objections, *key_of_records(state).put(node, 2).put(timeline, 4), || {
@@ -297,7 +291,6 @@ impl Advisor {
     }
 
     /// Whether it stands for election all the same. Pacemaker takes an instance that is on its way for a standby.
-    #[must_use]
     pub fn may_fetch(&self, state: &State, node: u8, against: &Objection) -> bool {
         let standbys = self.standbys(state);
         let (own, last) = (state.node(node).tip, state.configuration.record);
@@ -311,7 +304,6 @@ impl Advisor {
     }
 
     /// Whether this node, which came back alone, stands again. Nobody else strikes off the last primary.
-    #[must_use]
     pub fn reinstates_itself(&self, state: &State, node: u8) -> bool {
         remembered(&self.reinstatements, *key_of_records(state).put(node, 2), || {
             let nodes: Vec<_> = (0..state.count).map(|node| self.name(node)).collect();
@@ -320,7 +312,6 @@ impl Advisor {
     }
 
     /// Whether this node, which comes back, may have been passed over.
-    #[must_use]
     pub fn passed_over(&self, state: &State, node: u8) -> bool {
         let nodes: Vec<_> = (0..state.count).map(|node| self.name(node)).collect();
         let present: Vec<_> = state.nodes_where(|node| node.up).map(|node| self.name(node)).collect();
@@ -330,13 +321,11 @@ impl Advisor {
     }
 
     /// The score that a start gives its node.
-    #[must_use]
     pub fn score_at_start(&self, own: Level, may_stand: bool) -> Option<Level> {
         (self.rules.score_at_start)(score_of(own), may_stand).map(level_of)
     }
 
     /// Whether a standby without a primary stands again.
-    #[must_use]
     pub fn stands_again(&self, own: Level, another_is_promoted: bool, is_objected: bool) -> bool {
         (self.rules.stands_again)(score_of(own), another_is_promoted, is_objected)
     }
@@ -367,7 +356,6 @@ impl Advisor {
     }
 
     /// The number of the next timeline.
-    #[must_use]
     pub fn next_timeline(&self, own: u8, used: u8) -> u8 {
         let used = (used > 0).then_some(Timeline(u32::from(used)));
         (self.rules.next_timeline)(Timeline(u32::from(own)), used).0.min(15) as u8
