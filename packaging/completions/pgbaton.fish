@@ -354,7 +354,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l cib -d 'Read
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s h -l help -d 'Print help'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l sync -d 'off, on or strict [default: on; off if the servers name their own standbys]' -r -f -a "off\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l sync -d 'Synchronous commits: off, on or strict [default: on, unless set by hand]' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -371,7 +371,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog-timeout -d 'Its seconds, for slow storage [default: 5, or 35 with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which breaks a tie' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'off, on or strict [default: on; strict if the servers are now]' -r -f -a "off\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits: off, on or strict [default: on, or strict if it was]' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d 'Make this one of two sites; the other has this address' -r
