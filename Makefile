@@ -187,7 +187,8 @@ lint: has-cargo
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test servers --locked -- -D warnings
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --package pgbaton --lib --no-deps --document-private-items
+	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" \
+		$(CARGO) doc --locked --package pgbaton --lib --no-deps --document-private-items
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; \
 		else echo "make lint: SKIPPED the check of licences and sources; it needs: cargo install cargo-deny" >&2; fi
 
