@@ -49,7 +49,7 @@ pub struct Arguments {
     fence: Fence,
     #[command(flatten)]
     foundations: Box<Foundations>,
-    /// Synchronous commits: off, on or strict [default: on, or strict if it was]
+    /// Synchronous commits: off, on or strict [default: on; keeps strict]
     #[arg(long, value_name = "MODE", hide_possible_values = true)]
     sync: Option<Mode>,
     /// Make this one of two sites; the other has this address
