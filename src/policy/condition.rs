@@ -238,7 +238,7 @@ impl Condition {
 
     /// Adds that the standby was started without its archive.
     pub fn without_archive(self) -> Self {
-        let reason = "restore_command did not answer, so it was started without its archive; once the archive works, restart \
+        let reason = "restore_command hung or made the server exit, so it was started without its archive; once the archive works, restart \
              the resource on this node";
         let state = self.state.with(Remark::WithoutArchive);
         let degraded = self.degraded.map_or(reason.to_owned(), |first| format!("{first}; {reason}"));

@@ -12,6 +12,7 @@
 //! | may have WAL beyond a newer timeline's fork, under `archive_mode=always` | on its own timeline, without its archive |
 //! | exited during startup, and restores from an archive | once more, on its own timeline |
 //! | has a `restore_command` that hangs | again (a restart), without its archive |
+//! | is told to promote, and exits while it has a `restore_command` | again, without its archive |
 //! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | again (a restart), without an upstream |
 //! | any other | as it is configured |
 //!

@@ -711,6 +711,32 @@ fn a_candidate_whose_archive_hangs_is_promoted_without_it() {
     within(&answer, BOUND);
 }
 
+/// The primary lost its power while `cp` archived a segment.
+#[test]
+fn a_candidate_whose_archive_has_half_a_segment_is_promoted_without_it() {
+    let cluster = Cluster::new();
+    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+    let standby = &standbys[0];
+    let half = standby.data.with_file_name("half");
+    standby.configure(&format!("restore_command = 'cp {}/%f %p'", half.display()));
+    standby.stop_fast();
+    standby.run_as_standby();
+    primary.sql("create table late as select 1 as row");
+    primary.await_streaming("srv2");
+    let segment = primary.sql("select pg_walfile_name(pg_current_wal_lsn())");
+    primary.stop_fast();
+    cluster.take_address_away();
+    let wal = fs::read(primary.data.join("pg_wal").join(&segment)).unwrap();
+    fs::create_dir(&half).unwrap();
+    fs::write(half.join(&segment), &wal[..wal.len() / 2]).unwrap();
+
+    let promotion = Promotion::new(standby, &["srv2"]).timeout(60_000);
+    promotion.announce(&[standby]);
+    let answer = promotion.promote().expect_code(0);
+    assert_eq!([answer.logged("has wrong size"), answer.logged(WITHOUT)], [1, 1], "{answer:#?}");
+    assert_eq!(standby.sql("insert into late values (2) returning (select row from late)"), "1");
+}
+
 /// The replay may outlast the action, and the next one would have to begin it again.
 #[test]
 #[ignore = "long"]

@@ -1,5 +1,6 @@
 //! Promoting a running standby: confirming the election, requesting the promotion, and waiting for the server.
 
+use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 use super::notes::PromotionNote;
@@ -13,11 +14,13 @@ use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
 use crate::agent::steps::slots::{keep_size, senders};
 use crate::instance::archive;
+use crate::instance::files::signal_file;
 use crate::instance::files::{data_directory, volume};
+use crate::instance::process::launch;
 use crate::instance::process::{processes, progress};
 use crate::instance::server::{loaded, replay};
 use crate::instance::{Session, Watch};
-use crate::policy::lifecycle::overrides::{Archive, holds_up_promotion};
+use crate::policy::lifecycle::overrides::{Archive, Override, holds_up_promotion};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
 use crate::policy::lifecycle::raised::Lower;
@@ -25,6 +28,9 @@ use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, now};
 use crate::types::ReasonKind;
 use crate::types::{Failure, NodeName, Position, Timeline};
+
+/// How long a postmaster may take to exit after its startup process has.
+const EXITING: Duration = Duration::from_secs(3);
 
 /// How an attempt to promote the server has ended, unless it has failed.
 #[derive(Debug)]
@@ -52,6 +58,9 @@ enum Obstacle {
     /// The archive hangs. Before it ends recovery, PostgreSQL asks it once more for the next segment and for the next
     /// timeline's history.
     ArchiveHangs,
+    /// The server has exited with these words, and it used its archive. Half a file there is no error for a standby, and
+    /// becomes one at the end of recovery (`RestoreArchivedFile` in xlogarchive.c).
+    ExitedWithArchive(String),
     /// The server waits for its WAL receiver, which does not exit.
     ReceiverHangs,
     /// The server is on this timeline, but its recovery targets an abandoned one.
@@ -79,6 +88,7 @@ pub fn promote_standby(
     match obstacle {
         Obstacle::GivesUpWal | Obstacle::CommitsWouldNotWait => relaunch::stop_for_relaunch(cx, launched)?,
         Obstacle::ArchiveHangs => relaunch::leave_archive(cx, launched)?,
+        Obstacle::ExitedWithArchive(words) => relaunch::leave_archive_after_exit(launched, &words),
         Obstacle::ReceiverHangs => relaunch::leave_upstream(cx, launched)?,
         Obstacle::TargetsAbandoned(own) => relaunch::keep_to(cx, launched, own)?,
         Obstacle::LowerSettings(lower) => relaunch::raise(cx, launched, lower)?,
@@ -173,8 +183,9 @@ fn promote_server(
     }
     // A promotion begun by an earlier, interrupted action may complete right now. Then this request fails, and only
     // the server's own answer counts.
+    let started_with = processes::overrides(cx.instance());
     let requested = processes::promote(cx.instance(), cx.deadline());
-    let promotion = unblock_until_promoted(cx, session, requested, stand_ins)?;
+    let promotion = unblock_until_promoted(cx, session, requested, stand_ins, started_with)?;
     if let Promotion::RestartFirst(obstacle) = promotion {
         return Ok(Promotion::RestartFirst(obstacle));
     }
@@ -279,6 +290,7 @@ fn unblock_until_promoted(
     session: Option<&Session>,
     requested: Result<(), Failure>,
     stand_ins: &[NodeName],
+    started_with: Option<Override>,
 ) -> Result<Promotion, Failure> {
     const WAITS_FOR: &str = "the server was asked to promote but is still in recovery";
     let time = cx.deadline().remaining();
@@ -287,8 +299,10 @@ fn unblock_until_promoted(
     let requested_at = Instant::now();
     let mut looked_for_clients = Instant::now();
     loop {
-        if is_promoted(cx, session)? {
-            return Ok(Promotion::Done);
+        match is_promoted(cx, session) {
+            Ok(true) => return Ok(Promotion::Done),
+            Ok(false) => {}
+            Err(failure) => return after_losing_the_server(cx, started_with, failure).map(Promotion::RestartFirst),
         }
         if let Err(failure) = &requested {
             return Err(failure.clone());
@@ -339,12 +353,35 @@ fn is_held_by_receiver(cx: &Context, idle: Duration) -> bool {
     })
 }
 
+/// Fails if the server is lost, or the connection to it.
 fn is_promoted(cx: &Context, session: Option<&Session>) -> Result<bool, Failure> {
-    let Some(session) = session else { return Ok(next(&cx.node.state()) == Step::Done) };
-    match session.is_in_recovery(cx.deadline()) {
-        Ok(in_recovery) => Ok(!in_recovery),
-        Err(error) => Err(Failure::generic(format!("the server failed during its promotion: {error}"))),
+    let failed = |why: &dyn Display| Failure::generic(format!("the server failed during its promotion: {why}"));
+    match session {
+        Some(session) => session.is_in_recovery(cx.deadline()).map(|it| !it).map_err(|error| failed(&error)),
+        None if !processes::is_running(cx.instance()) => Err(failed(&"it has exited")),
+        None => Ok(next(&cx.node.state()) == Step::Done),
     }
+}
+
+/// A broken connection tells an administrator nothing, so a server that has exited gets its own last words.
+fn after_losing_the_server(
+    cx: &Context,
+    started_with: Option<Override>,
+    failure: Failure,
+) -> Result<Obstacle, Failure> {
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(20)), cx.deadline().at_most(EXITING));
+    while processes::is_running(cx.instance()) {
+        if !pace.step(time_limit) {
+            return Err(failure);
+        }
+    }
+    let words = launch::cause_of_exit(cx.instance(), cx.deadline()).unwrap_or_else(|| "it logged no cause".to_owned());
+    // Without `standby.signal` its recovery had ended, and the archive is not to blame.
+    let is_standby = signal_file::has_standby_signal(cx.instance());
+    if is_standby && overrides::uses_archive(cx, started_with) {
+        return Ok(Obstacle::ExitedWithArchive(words));
+    }
+    Err(Failure::generic(format!("{words}; the server exited during its promotion")))
 }
 
 pub(super) fn now_ms() -> Option<u64> {

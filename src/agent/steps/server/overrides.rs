@@ -107,6 +107,12 @@ pub fn archive_state(cx: &Context, idle: Duration) -> Archive {
     archive_to_act_on(idle, || progress::fetches_for(cx.instance()), || commands(cx))
 }
 
+/// Whether a server with these overrides runs a `restore_command`.
+pub fn uses_archive(cx: &Context, overrides: Option<Override>) -> bool {
+    let is_set = || commands(cx).get("restore_command").is_some_and(|command| !command.is_empty());
+    matches!(overrides, None | Some(Override::OnTimeline(_))) && is_set()
+}
+
 /// Whether the server can be restarted without its archive.
 pub fn may_leave_archive(cx: &Context) -> bool {
     may_give_up_archive(&commands(cx))

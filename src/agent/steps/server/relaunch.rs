@@ -31,7 +31,7 @@ pub struct Launching {
     pub(super) overrides: Option<Override>,
     /// It has already exited once.
     pub(super) again: bool,
-    /// Its archive hangs.
+    /// Its archive hangs, or has made it exit.
     without_archive: bool,
     /// Its WAL receiver hangs.
     pub(super) without_upstream: bool,
@@ -156,6 +156,12 @@ pub fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Fail
     warn_of_hanging_archive(cx);
     launching.without_archive = true;
     stop_for_relaunch(cx, launching)
+}
+
+/// Has a server that has exited with these `words` started again without its archive.
+pub fn leave_archive_after_exit(launching: &mut Launching, words: &str) {
+    log::warn!("the server exited during its promotion: {words}; starting it again without its archive");
+    (launching.without_archive, launching.server) = (true, None);
 }
 
 pub fn warn_of_hanging_archive(cx: &Context) {
