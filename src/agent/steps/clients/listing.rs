@@ -1,5 +1,7 @@
 //! The monitor gives the other nodes the connections of the virtual addresses.
 
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -77,11 +79,8 @@ fn give_to_standbys(
         }
     }
     established.retain(|(server, _)| noted.addresses.contains(&server.ip()));
-    let session = session.filter(|_| !established.is_empty());
-    if let Some(lasting) =
-        session.and_then(|it| clients::older_than(it, LEAST_AGE, deadline.at_most(deadline.remaining() / 3)))
-    {
-        established.retain(|(_, client)| lasting.contains(client));
+    if let Some(session) = session.filter(|_| !established.is_empty()) {
+        leave_out_young(cx, session, &mut established, deadline.at_most(deadline.remaining() / 3));
     }
     let list = list_of(established, &noted.addresses);
     let digest = Some(stable_hash(&list.to_string()));
@@ -91,6 +90,13 @@ fn give_to_standbys(
         noted.digest = digest;
     }
     queried
+}
+
+/// A connection that the server does not show hangs in its login, unless it has ended meanwhile.
+fn leave_out_young(cx: &Context, session: &Session, found: &mut Vec<(SocketAddr, SocketAddr)>, deadline: Deadline) {
+    let Some(is_old) = clients::are_older_than(session, LEAST_AGE, deadline) else { return };
+    let still_open = LazyCell::new(|| BTreeSet::from_iter(established(cx, deadline)));
+    found.retain(|connection| is_old.get(&connection.1).copied().unwrap_or_else(|| still_open.contains(connection)));
 }
 
 fn read_addresses_and_nodes(cx: &Context, noted: &mut ClientNotes, deadline: Deadline) -> Result<(), ClusterError> {
