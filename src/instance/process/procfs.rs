@@ -1,6 +1,7 @@
 //! What `/proc` shows of a single process: its title, its state and when it began.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 
 use crate::sys::read_text;
@@ -41,6 +42,15 @@ pub(in crate::instance) fn is_client(title: &str) -> bool {
     // The text before the last colon may include a `cluster_name`, which can contain anything.
     let mut words = title.rsplit(": ").next().unwrap_or_default().split_whitespace();
     words.clone().any(|word| word == "[local]" || has_port(word)) && words.all(|word| word != "walsender")
+}
+
+/// The receiver's address in the title of a WAL sender: `postgres: walsender user 192.0.2.1(4711) streaming`. With
+/// `log_hostname` there is a name instead.
+pub(super) fn receiver_in(title: &str) -> Option<SocketAddr> {
+    let words = title.split_whitespace().skip_while(|word| *word != "walsender");
+    words
+        .filter_map(|word| word.strip_suffix(')')?.split_once('('))
+        .find_map(|(host, port)| Some(SocketAddr::new(host.parse().ok()?, port.parse().ok()?)))
 }
 
 /// Whether this is the title of a client backend whose login is complete. With `update_process_title` off, the title ends
@@ -165,6 +175,18 @@ mod tests {
             ("/usr/lib/postgresql/15/bin/postgres -D /data", false),
         ] {
             assert_eq!(is_client(title), is_one, "{title}");
+        }
+    }
+
+    #[test]
+    fn only_a_wal_sender_has_a_receiver() {
+        for (title, receiver) in [
+            ("postgres: 17/main: walsender rep 192.0.2.1(4711) streaming 0/3000060", "192.0.2.1:4711"),
+            ("postgres: walsender rep shop fd00::1(4711) START_REPLICATION", "[fd00::1]:4711"),
+            ("postgres: walsender rep srv2(4711) streaming 0/3000060", ""),
+            ("postgres: app shop 192.0.2.1(4711) idle", ""),
+        ] {
+            assert_eq!(receiver_in(title), receiver.parse().ok(), "{title}");
         }
     }
 }

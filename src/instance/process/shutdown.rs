@@ -5,14 +5,18 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 
 use super::outsiders::Outsiders;
-use super::procfs::{is_gone, is_suspended};
+use super::procfs::{is_gone, is_suspended, receiver_in, title};
 use super::scanner::Processes;
-use super::{left_behind, processes, progress};
-use crate::instance::Instance;
+use super::{connections, left_behind, processes, progress};
 use crate::instance::files::{control, signal_file};
+use crate::instance::{Instance, address};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::stop::{Budget, Stall, after_giving_up, gives_up};
+use crate::policy::slots::senders::{Death, death};
 use crate::sys::{Deadline, Pace};
+
+/// Between two looks for WAL senders that are cut off. Most shutdowns are over before the first.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(500);
 
 /// A WAL sender that decodes WAL for a logical replication client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,8 +128,12 @@ fn stop_fast(instance: &Instance, budget: Budget, senders: &Senders, is_elsewher
     }
     let logical = senders.decoding.iter().map(|sender| (sender.pid, sender.is_near));
     let mut outsiders = Outsiders::watch(instance, logical, &senders.outside);
-    let mut pace = Pace::up_to(Duration::from_millis(10));
+    let (mut pace, mut next_look) = (Pace::up_to(Duration::from_millis(10)), Deadline::after(BETWEEN_LOOKS));
     while processes::postmaster(instance).is_some() {
+        if next_look.has_passed() {
+            end_senders_without_address(instance);
+            next_look = Deadline::after(BETWEEN_LOOKS);
+        }
         outsiders.iter_mut().for_each(Outsiders::disconnect_overdue);
         let (idle, archives) = (watch.idle_for(), archiving.idle_for() < STALLED);
         if is_last_file && !archives {
@@ -153,6 +161,21 @@ fn stop_fast(instance: &Instance, budget: Budget, senders: &Senders, is_elsewher
     }
     left_behind::terminate(instance);
     if await_end(&processes, deadline) { Fast::Ended } else { Fast::NotInTime }
+}
+
+/// The shutdown waits for each WAL sender, and one whose virtual address has left this node gets no answer any more. It
+/// may block on its last message, until the next look signals it again.
+fn end_senders_without_address(instance: &Instance) {
+    let Ok(port) = instance.parameters.pgport() else { return };
+    for pid in processes::of(instance).all() {
+        let Some(connection) = receiver_in(&title(pid)).and_then(|receiver| connections::find(receiver, port)) else {
+            continue;
+        };
+        if let Some(why @ Death::AddressLeft(_)) = death(&connection, address::is_here(connection.local.ip())) {
+            log::warn!("the shutdown does not wait for the WAL sender {pid}: {why}");
+            processes::terminate(instance, pid);
+        }
+    }
 }
 
 /// Whether to abandon the fast shutdown. Called only after a period without progress, because it runs programs.
