@@ -371,7 +371,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog-timeout -d 'Its seconds, for slow storage [default: 5, or 35 with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which breaks a tie' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits: off, on or strict [default: on, or strict if it was]' -r -f -a "off\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits: off, on or strict [default: on; keeps strict]' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d 'Make this one of two sites; the other has this address' -r
