@@ -720,7 +720,8 @@ fn a_candidate_whose_archive_has_half_a_segment_is_promoted_without_it() {
     let half = standby.data.with_file_name("half");
     standby.configure(&format!("restore_command = 'cp {}/%f %p'", half.display()));
     standby.stop_fast();
-    standby.run_as_standby();
+    // The agent knows the log only of a server that it has started.
+    standby.call("start").run().expect_code(0);
     primary.sql("create table late as select 1 as row");
     primary.await_streaming("srv2");
     let segment = primary.sql("select pg_walfile_name(pg_current_wal_lsn())");
