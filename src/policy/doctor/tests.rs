@@ -331,9 +331,16 @@ fn each_check_has_a_case_and_an_entry_in_the_manual() {
     let listed: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("| `")?.split(" |").next()).collect();
     // The manual of `status` has the checks that are named after its issues, and those of two sites and PgBouncer
     // have pages of their own.
-    let is_listed = |check: &Check| listed.iter().any(|entry| entry.starts_with(&format!("{}`", check.id)));
+    const OWN_NAMES: &str = "versions standby-settings rewindable slot-bound slot-name archiver unlogged slot-sync \
+        hba instance agent-login upstream replication self-replication rewind-rights rejoin \
+        sync-standbys sync-zone sync-commit sync-intervals crash-restart parameters clone \
+        monitors timeouts reload-timeout stop-timeout durations start-failure thresholds \
+        constraints address-order failed-actions maintenance successor quorum record token \
+        two-nodes quorum-device links fencing fence-devices fence-monitors watchdog systemd \
+        socket-directory memory";
+    let has_own_name = |check: &Check| OWN_NAMES.split(' ').any(|id| id == check.id);
     let rows = TABLE.iter().filter(|row| row.applies == Applies::Always);
-    let checks = rows.filter_map(|row| row.check.filter(|check| !row.is_issue || is_listed(check)));
+    let checks = rows.filter_map(|row| row.check.filter(|check| !row.is_issue || has_own_name(check)));
     let entry = |check: &Check| format!("{}`{}", check.id, if check.is_local { " (local)" } else { "" });
     let entries: BTreeSet<_> = listed.iter().copied().map(str::to_owned).collect();
     assert_eq!(entries, checks.clone().map(|check| entry(&check)).collect());
