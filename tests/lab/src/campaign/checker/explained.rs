@@ -25,6 +25,8 @@
 use super::case::Case;
 use super::refused;
 use crate::campaign::fault::Kind;
+use crate::campaign::record::Strike;
+use crate::campaign::strike::agent::kills_server;
 use crate::cluster::database::Database;
 use crate::cluster::state::is_degraded;
 
@@ -112,6 +114,7 @@ pub(super) fn is_explained(case: &Case<'_>, failure: &str) -> bool {
     let is_full = made.clone().any(|strike| strike.kind == Kind::WalVolumeFull);
     let mut banned = made.clone().filter(|strike| strike.kind == Kind::ForgottenBan).flat_map(|strike| &strike.nodes);
     let mut hits = made.filter(|strike| strike.nodes.iter().any(|hit| hit == node));
+    let has_killed_server = |strike: &Strike| kills_server(&strike.fault) && strike.nodes.iter().any(|it| it == node);
     let is_refused = |words: &str| operation == "promote" && failure.contains(words);
     REFUSALS_OF_PGSQLMS.into_iter().any(is_refused)
         || (operation == "start" && failure.contains(LOCK_OF_PGSQL))
@@ -119,6 +122,7 @@ pub(super) fn is_explained(case: &Case<'_>, failure: &str) -> bool {
         || (is_full && is_refused(REFUSAL))
         || (operation == "promote" && banned.any(|banned| lead(failure, banned, node) >= Some(MAY_BE_REMOVED)))
         || (has_lost_power && WHILE_IT_LOSES_POWER.contains(&operation))
+        || (operation == "monitor" && case.round.strikes.iter().any(has_killed_server))
         || hits.any(|strike| explains(strike.kind).contains(&operation))
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Made, Scene};
+use crate::campaign::fault::{Fault, Kind};
 use crate::error::{Error, Result, unexpected};
 use crate::harness::Moment;
 
@@ -15,9 +16,17 @@ const PROVOKED_LIMIT: Duration = Duration::from_secs(35);
 const SHORT_ACTION: u64 = 15;
 const LONG_ACTION: u64 = 150;
 
+fn action_of(fault: &Fault) -> &'static str {
+    ACTIONS[usize::try_from(fault.choice).unwrap_or_default() % ACTIONS.len()]
+}
+
+/// Whether the server is killed to provoke the action. That happens even if the agent is then missed.
+pub(in crate::campaign) fn kills_server(fault: &Fault) -> bool {
+    fault.kind == Kind::KillAgent && ["start", "stop"].contains(&action_of(fault))
+}
+
 pub(super) fn kill(scene: &Scene<'_>) -> Result<Made> {
-    let count = u64::try_from(ACTIONS.len()).unwrap_or(1);
-    let action = ACTIONS[usize::try_from(scene.fault.choice % count).unwrap_or_default()];
+    let (count, action) = (u64::try_from(ACTIONS.len()).unwrap_or(1), action_of(scene.fault));
     let longest = if ["monitor", "notify"].contains(&action) { SHORT_ACTION } else { LONG_ACTION };
     let delay = Duration::from_millis(scene.fault.choice / count % longest);
     let node = victim(scene, action)?;

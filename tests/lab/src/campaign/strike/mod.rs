@@ -13,7 +13,7 @@
 //! | `loss` | a primary whose last commits are given up |
 //! | `slips` | what administrators do by mistake, or forget |
 
-mod agent;
+pub(super) mod agent;
 mod clock;
 mod cluster_daemons;
 mod database;
