@@ -28,7 +28,10 @@ pub fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
 
 /// A node whose fencing is under way.
 pub fn pending(deadline: Deadline) -> Result<Option<String>, ClusterError> {
-    let text = Program::new("stonith_admin").args(["--history", "*", "--output-as=xml"]).run(bounded(deadline))?;
+    // Without `--verbose` it prints only the last event that has succeeded.
+    let text = Program::new("stonith_admin")
+        .args(["--history", "*", "--verbose", "--output-as=xml"])
+        .run(bounded(deadline))?;
     let history = Element::read(&text).map_err(|_| ClusterError::Output("stonith_admin"))?;
     let event = history.all("fence_event").into_iter().find(|event| event.get("status") == "pending");
     Ok(event.map(|event| event.get("target").to_owned()))
