@@ -396,13 +396,21 @@ impl Clone<'_> {
             return Ok(hold);
         }
         let (why, primary) = (complaints.text(), marker.primary.clone());
-        match complaints.failure() {
-            CloneFailure::Other => Err(format!("pg_basebackup failed ({status}): {why}")),
+        let lasting = match complaints.failure() {
+            CloneFailure::Other => return Err(format!("pg_basebackup failed ({status}): {why}")),
             CloneFailure::FileOfSource => {
-                self.put_back(marker).unwrap_or_else(|e| log::warn!("cannot put the old data directory back: {e}"));
-                Err(format!("a file of the source cannot be copied: {why}; run pgbaton doctor on {primary}"))
+                format!("a file of the source cannot be copied: {why}; run pgbaton doctor on {primary}")
             }
-        }
+            CloneFailure::DamagedPage => {
+                marker.damaged_source = Some(primary.clone());
+                format!(
+                    "a page of the source fails its checksum: {why}; run pgbaton switchover to a standby with a good \
+                     copy, and then pgbaton reinit {primary}"
+                )
+            }
+        };
+        self.put_back(marker).unwrap_or_else(|e| log::warn!("cannot put the old data directory back: {e}"));
+        Err(lasting)
     }
 
     /// Makes the old directory the instance again. Only the copy itself shows whether the source's files can be copied:

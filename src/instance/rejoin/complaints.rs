@@ -10,6 +10,8 @@ use crate::policy::rejoin::obstacles::holds_data;
 pub(super) enum CloneFailure {
     /// One of the source's files cannot be copied, so every further attempt would fail too.
     FileOfSource,
+    /// A page of the source fails its checksum. That shows only when all has been copied.
+    DamagedPage,
     /// Another attempt may succeed.
     Other,
 }
@@ -37,7 +39,13 @@ impl Complaints {
     }
 
     pub(super) fn text(&self) -> &str {
-        self.error.as_ref().or(self.of_data.as_ref()).unwrap_or(&self.last)
+        let error = self.error.as_ref().filter(|_| !self.has_checksum_error() || self.of_data.is_none());
+        error.or(self.of_data.as_ref()).unwrap_or(&self.last)
+    }
+
+    /// These are the program's own words. The server's warning before them names the file.
+    fn has_checksum_error(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.contains("checksum error occurred"))
     }
 
     /// Whether the source has left out data, which this copy lacks.
@@ -52,7 +60,9 @@ impl Complaints {
         let text = self.text();
         let names_tar = text.split(|c: char| !c.is_ascii_alphabetic()).any(|word| word.eq_ignore_ascii_case("tar"));
         let is_left_out = self.error.is_none() && self.of_data.is_some();
-        if is_left_out || file_in(text).is_some() || names_tar || text.ends_with("Permission denied") {
+        if self.has_checksum_error() {
+            CloneFailure::DamagedPage
+        } else if is_left_out || file_in(text).is_some() || names_tar || text.ends_with("Permission denied") {
             CloneFailure::FileOfSource
         } else {
             CloneFailure::Other
@@ -90,6 +100,15 @@ mod tests {
             complaints.hear(&format!("WARNING:  skipping special file \"{name}\""));
             assert_eq!(complaints.show_gap_in(Path::new("/nonexistent")), is_gap, "{name}");
         }
+    }
+
+    #[test]
+    fn a_damaged_page_is_told_with_its_file() {
+        let mut complaints = Complaints::default();
+        let warning = "WARNING:  checksum verification failed in file \"./base/5/16384\", block 5";
+        complaints.hear(warning);
+        complaints.hear("pg_basebackup: error: checksum error occurred");
+        assert_eq!((complaints.failure(), complaints.text()), (CloneFailure::DamagedPage, warning));
     }
 
     #[test]

@@ -166,6 +166,9 @@ pub struct Marker {
     /// this.
     #[serde(default)]
     pub hopeless: Option<String>,
+    /// The node whose copy had a damaged page. Only a whole further copy would show that again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damaged_source: Option<String>,
     /// How much of a clone is done, in percent.
     pub percent: Option<u8>,
     /// How often it has failed.
@@ -232,6 +235,7 @@ impl Marker {
             spare: false,
             crowded: false,
             hopeless: None,
+            damaged_source: None,
             percent: None,
             failures: 0,
             last_failure: None,

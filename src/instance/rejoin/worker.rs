@@ -47,7 +47,7 @@ pub fn work(parameters: &Parameters, resource: &str, ticket: u64, wish: Disposal
     let has_work = |phase| matches!(phase, Phase::Planned | Phase::Saved | Phase::Kept);
     let is_for_us = |marker: &Marker| has_work(marker.phase) && marker.ticket == ticket;
     let Some(mut marker) = Marker::read(data).map_err(failed)?.filter(is_for_us) else { return Ok(()) };
-    marker.crowded = false;
+    (marker.crowded, marker.damaged_source) = (false, None);
     let result = await_end_of_server(&instance).and_then(|()| attempt(&instance, &mut marker, &lock, wish));
     match &result {
         Ok(_) => marker.phase = Phase::Done,

@@ -55,6 +55,8 @@ pub struct Failures {
     pub last: Option<String>,
     /// Why no rewind to the plan's primary can succeed.
     pub hopeless: Option<Hopeless>,
+    /// The node whose copy had a damaged page.
+    pub damaged_source: Option<String>,
 }
 
 /// What is left of the rejoins that this one follows.
@@ -379,6 +381,13 @@ impl Plan {
     pub fn hopeless_with(&self, primary: &Record) -> Option<&Hopeless> {
         let is_same = self.work.primary().is_some_and(|planned| planned.is(primary));
         if is_same { self.failures.hopeless.as_ref() } else { None }
+    }
+
+    /// Whether a clone has met a damaged page of this primary. Only a start or an administrator tries that again. A request
+    /// is over with its first failure, unless the old data is gone.
+    pub fn is_futile_with(&self, primary: &Record) -> bool {
+        let is_over = self.work.is_requested() && self.work.is_untouched();
+        !is_over && self.failures.damaged_source.as_deref() == Some(primary.primary.as_str())
     }
 
     /// This new plan in the place of an old one that is done or has changed nothing. The data that the old one protects

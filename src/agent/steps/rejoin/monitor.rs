@@ -36,7 +36,8 @@ use crate::types::{ExitCode, Failure, State};
 fn monitor_interrupted(cx: &Context, old: &Plan) -> Result<ExitCode, Failure> {
     let primary = cx.primaries().promoted().or_warn(None);
     let pause_is_over = supervisor::pause_is_over(cx.instance(), old.failures.count);
-    if !is_due(pause_is_over, old.work.is_untouched(), primary.is_some()) {
+    let is_futile = primary.as_ref().is_some_and(|primary| old.is_futile_with(primary));
+    if is_futile || !is_due(pause_is_over, old.work.is_untouched(), primary.is_some()) {
         return Ok(report_progress(cx, old));
     }
     let next = match plan::judge_attempt(cx, old, primary.as_ref())? {

@@ -43,6 +43,7 @@ pg_wal /wal"
         restored: false,
         spare: false,
         crowded: false,
+        damaged_source: None,
         hopeless: None,
         percent: None,
         failures: 0,

@@ -36,6 +36,7 @@ impl From<&Marker> for Plan {
                 count: marker.failures,
                 last: marker.last_failure.clone(),
                 hopeless: marker.hopeless.as_deref().map(Hopeless::parse),
+                damaged_source: marker.damaged_source.clone(),
             },
             earlier: Earlier {
                 kept: marker.kept_before.clone(),
@@ -132,6 +133,7 @@ impl From<&Plan> for Marker {
             failures: plan.failures.count,
             last_failure: plan.failures.last.clone(),
             hopeless: plan.failures.hopeless.as_ref().map(Hopeless::to_string),
+            damaged_source: plan.failures.damaged_source.clone(),
             kept: plan.work.kept().map(Path::to_owned),
             kept_before: plan.earlier.kept.clone(),
             done: plan.earlier.done.as_deref().map(|done| Box::new(Marker::from(done))),
