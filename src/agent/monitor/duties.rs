@@ -65,7 +65,7 @@ pub(super) const DUTIES: &[Duty] = &[
     AtStandbySite(ALWAYS, Safety(55), Reports(|it| site::upkeep::follow_and_rank(it.cx, it.session))),
     // Without SQL, a primary cannot see its standbys. It publishes a heartbeat, by which they disqualify themselves.
     PrimaryWithoutLogin(ALWAYS, Safety(45), Reports(|it| sync::upkeep::on_monitor_without_login(it.cx))),
-    PrimaryWithoutLogin(ALWAYS, Safety(10), Logs(|it| login_refused::publish_heartbeat(it.cx))),
+    PrimaryWithoutLogin(ALWAYS, Safety(25), Logs(|it| login_refused::score_or_publish_heartbeat(it.cx))),
     StandbyWithoutLogin(ALWAYS, Safety(10), Logs(|it| standby::check_without_login(it.cx))),
     StandbyWithoutLogin(ALWAYS, Safety(45), Reports(|it| login_refused::track_stream_and_stand(it.cx))),
     // `wal_keep_size` goes by what the scores and the archive have just noted, and the next start by the new files.

@@ -1,6 +1,7 @@
 //! Upkeep of a server that refuses the agent's login.
 //!
-//! Such a primary cannot see its standbys, so it disqualifies only nodes that are out of the cluster or stopped. It
+//! A primary whose clients have taken all its connections still shows its standbys on a replication connection. Any
+//! other cannot see them, so it disqualifies only nodes that are out of the cluster or stopped. It
 //! publishes that it is alive, and a standby that is not streaming disqualifies itself on seeing that.
 
 use std::collections::BTreeMap;
@@ -8,7 +9,7 @@ use std::collections::BTreeMap;
 use super::election::candidacy;
 use super::election::exclusion::{self, TIME};
 use super::primary::disqualifications::{self, Look, away_for};
-use super::primary::publication;
+use super::primary::{publication, scoring};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::cluster::{finish, heartbeats, members, scores};
@@ -28,8 +29,16 @@ pub fn track_stream_and_stand(cx: &Context) -> Option<Condition> {
     why_not.map(Condition::not_to_be_promoted)
 }
 
-/// Publishes that this primary is alive and disqualifies absent nodes, provided that the agent promoted this server.
-pub fn publish_heartbeat(cx: &Context) {
+/// Keeps the scores, or else publishes that this primary is alive and disqualifies absent nodes. Both only if the agent
+/// promoted this server.
+pub fn score_or_publish_heartbeat(cx: &Context) {
+    if !cx.runs_promoted_server() {
+        return;
+    }
+    match scoring::update_without_session(cx) {
+        Ok(()) => return,
+        Err(failure) => log::debug!("the promotion scores were not updated: {failure}"),
+    }
     if let Err(failure) = publish_alive(cx, cx.deadline().at_most(TIME)) {
         log::warn!("cannot publish that this primary is alive but unable to see its standbys: {failure}");
     }
@@ -38,9 +47,6 @@ pub fn publish_heartbeat(cx: &Context) {
 fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
     let before = cx.notes.load();
-    if !cx.runs_promoted_server() {
-        return Ok(());
-    }
     finish(heartbeats::begin_publishing_as_primary(cx.cluster(), &ms_since_boot().to_string()), deadline)?;
     keep_own_score(cx, &own, deadline)?;
     let mut notes = before.clone();

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use super::connect::run_statements;
 use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
+use crate::instance::Instance;
 use crate::instance::process::shutdown::Decoding;
 use crate::instance::wal::segments::parse_segment_name;
 use crate::policy::standby::lag::ReplayLags;
@@ -70,6 +72,11 @@ impl Receiver {
 /// The end of the primary's WAL and its connected receivers.
 pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlError> {
     read_sending(&session.query(QUERY, deadline)?)
+}
+
+/// Like [`sending`], for a primary that may have no connection left for a session.
+pub fn sending_without_session(instance: &Instance, deadline: Deadline) -> Result<Sending, SqlError> {
+    read_sending(&run_statements(instance, &[QUERY], deadline)?)
 }
 
 /// Whether a clean shutdown proves that each receiver has all WAL. From PostgreSQL 19 on, a setting can end that wait.

@@ -61,14 +61,27 @@ impl Judgement {
 /// Updates the scores, and returns how many standbys follow, if known. A failure is only a warning: a primary that
 /// serves clients has not failed.
 pub fn update(cx: &Context, session: &Session) -> Option<Condition> {
-    let updated = try_update(cx, session, cx.deadline().at_most(TIME));
+    let deadline = cx.deadline().at_most(TIME);
+    let sending = standbys::sending(session, deadline).map_err(Failure::of);
+    let updated = sending.and_then(|sending| try_update(cx, Some(session), sending, deadline));
     updated.map_err(|reason| log::warn!("the promotion scores were not updated: {reason}")).ok()
 }
 
-fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Condition, Failure> {
+/// Updates the scores of a primary that refuses the agent's session, if it answers on a replication connection.
+pub fn update_without_session(cx: &Context) -> Result<(), Failure> {
+    let sending =
+        standbys::sending_without_session(cx.instance(), cx.deadline().at_most(cx.deadline().remaining() / 2));
+    try_update(cx, None, sending.map_err(Failure::of)?, cx.deadline().at_most(TIME)).map(drop)
+}
+
+fn try_update(
+    cx: &Context,
+    session: Option<&Session>,
+    sending: Sending,
+    deadline: Deadline,
+) -> Result<Condition, Failure> {
     let own = cx.node.name()?;
     let before = cx.notes.load();
-    let sending = standbys::sending(session, deadline)?;
     let mut notes = before.clone();
     notes.scoring.unflushed = unflushed(cx, &sending, before.scoring.unflushed);
     notes.election.forget();
@@ -90,12 +103,16 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
     cx.notes.save(&notes, &before);
     let written = write_scores(cx, plan, deadline);
     publication::publish_timeline(cx, sending.timeline, read, deadline);
-    if publishes_oldest_wal(&others, &healthy) {
+    if let Some(session) = session
+        && publishes_oldest_wal(&others, &healthy)
+    {
         publication::publish_oldest(cx, session, &sending, deadline);
         publication::archive_what_cannot_be_sent(cx, session, sending.timeline, deadline);
     }
     let running = || members::standbys(cx.cluster(), deadline).unwrap_or_default();
-    if switches_segment(&connected, before.scoring.waits_at_start, running) {
+    if let Some(session) = session
+        && switches_segment(&connected, before.scoring.waits_at_start, running)
+    {
         publication::leave_first_segment(cx, session, sending.timeline, deadline);
     }
     publication::publish_lag(cx, &lag::bounds(&connected, sending.end), &before, deadline);
