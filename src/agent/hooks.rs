@@ -6,7 +6,7 @@ use super::steps::change::{parameters, requests};
 use super::steps::election::catch_up;
 use super::steps::pgbouncer;
 use super::steps::primary::origin;
-use super::steps::server::rollback;
+use super::steps::server::{reserve, rollback};
 use super::steps::site::adoption;
 use crate::instance::upgrade::marker::awaits_database;
 use crate::ocf::{Action, Request};
@@ -31,6 +31,7 @@ type Hook = (&'static [Occasion], fn(&Context));
 const BEFORE: &[Hook] = &[
     // The first, so that it covers the warnings of the other hooks.
     (&[Monitor], |cx| cx.notes.omit_known_warnings()),
+    (&[Start, Promote, Demote], reserve::give_up_if_full),
     // A promotion that was killed may have left the server with a temporary upstream.
     (&[Start, Probe, Monitor, Promote, Demote], catch_up::restore_interrupted),
     // `reload-agent` is only a hint, so the monitor looks too.
@@ -47,6 +48,7 @@ const AFTER: &[Hook] = &[
     (&[Probe, Monitor], pgbouncer::start_due_workers),
     // Each of these may have promoted, adopted or restarted the primary.
     (&[Probe, Monitor, Promote, Reload], origin::tell_health_checks),
+    (&[Monitor], reserve::keep),
     (&[Monitor], |cx| cx.notes.note_warnings()),
 ];
 

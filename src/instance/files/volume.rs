@@ -69,7 +69,7 @@ pub(in crate::instance) fn require_space_beside(data: &Path, size: u64) -> Resul
 }
 
 /// The bytes that the system user may still write on a volume.
-pub(in crate::instance) fn free_space(volume: &Path) -> Result<u64, String> {
+pub fn free_space(volume: &Path) -> Result<u64, String> {
     let found = statvfs(volume).map_err(|e| format!("cannot determine the free space of {}: {e}", volume.display()))?;
     Ok(found.blocks_available() * found.fragment_size())
 }

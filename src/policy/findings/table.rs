@@ -203,6 +203,7 @@ pub static TABLE: &[Row] = &[
     issue("slot-retains", warnings::slots, "no unused slot that retains WAL"),
     issue("slot-stops-vacuum", warnings::old_xmins, "no unused slot with an old xmin"),
     issue("low-space", warnings::space, "free space and inodes for the data, the WAL and the tablespaces"),
+    obstacle("low-space", warnings::full_system_volume).forbids(&[TakeOver]).unless_ignored(),
     issue("certificate-expires", warnings::expiring_certificates, "certificates that last another 14 days"),
     issue(
         "certificate-not-loaded",

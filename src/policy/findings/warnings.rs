@@ -1,5 +1,6 @@
 //! What will lead to an outage unless somebody acts. The nodes have applied the thresholds of
-//! [`crate::policy::warnings`] already. Only an expired password and a wrong certificate forbid anything.
+//! [`crate::policy::warnings`] already. Only a full system volume, an expired password and a wrong certificate forbid
+//! anything.
 
 use std::collections::BTreeMap;
 
@@ -123,6 +124,20 @@ pub(super) fn space(facts: &ClusterFacts, findings: &mut FindingList) -> Checked
                 );
                 findings.warn(cause).on(node).see(largest("--inodes -x", path));
             }
+        }
+    }
+    Ok(())
+}
+
+/// Whatever has filled such a volume would take the agent's reserve too, and the new primary's address might not be announced.
+pub(super) fn full_system_volume(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    for (node, warning) in warnings(facts) {
+        if let Warning::LowSpace(Shortage { volume, .. }) = warning
+            && volume.is_of_system
+            && (volume.bytes.free == 0 || (volume.inodes.free == 0 && volume.inodes.total > 0))
+        {
+            let cause = format!("the volume of {} is full on {node}; remove files, or enlarge it", volume.path);
+            findings.error(cause).about(node).on(node).see(largest("-ahx", &volume.path));
         }
     }
     Ok(())

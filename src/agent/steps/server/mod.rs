@@ -7,6 +7,7 @@ pub mod overrides;
 pub mod primary_history;
 pub mod recovery;
 pub mod relaunch;
+pub mod reserve;
 pub mod rollback;
 pub mod startup;
 pub mod stopping;
