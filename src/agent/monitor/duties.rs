@@ -12,7 +12,7 @@ use super::duty::{ALWAYS, Call};
 use crate::agent::steps::change::{configuration, next_start};
 use crate::agent::steps::clients::listing;
 use crate::agent::steps::election::candidacy;
-use crate::agent::steps::primary::{origin, promotion_history, scoring};
+use crate::agent::steps::primary::{origin, promotion, promotion_history, scoring};
 use crate::agent::steps::server::{liveness, recovery};
 use crate::agent::steps::{
     archive, follow, login_refused, reachability, report, restored, site, slots, standby, subscriptions, sync, warnings,
@@ -37,6 +37,7 @@ pub(super) const DUTIES: &[Duty] = &[
     // Without a primary, clients wait for a candidate.
     AnyStandby(ALWAYS, Other, Logs(|it| candidacy::stand_again(it.cx))),
     Any(ALWAYS, Other, Logs(|it| restored::track_catch_up(it.cx, it.role, it.session.as_ref()))),
+    Primary(ALWAYS, Other, Logs(|it| promotion::let_clients_go_first(it.cx, it.session))),
     // A primary that Pacemaker has not promoted must change nothing in the cluster.
     Primary(ALWAYS, Safety(20), Guards(|it| origin::settle_and_warn(it.cx, it.session))),
     // It also disqualifies absent standbys, and publishes the timeline, which `note_here` and the archive need.

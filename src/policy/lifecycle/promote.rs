@@ -51,6 +51,9 @@ use super::start;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::types::{NodeName, Position, Role, State, Vote};
 
+/// For so long after a promotion, work that no client waits for gives way to the address and to the standbys' logins.
+pub const CLIENTS_FIRST: Duration = Duration::from_millis(700);
+
 /// The next step of `promote`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {

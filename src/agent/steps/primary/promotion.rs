@@ -14,15 +14,12 @@ use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
 use crate::agent::steps::slots::{keep_size, senders};
 use crate::instance::archive;
-use crate::instance::files::signal_file;
 use crate::instance::files::{data_directory, volume};
-use crate::instance::process::launch;
 use crate::instance::process::{processes, progress};
-use crate::instance::server::{loaded, replay};
-use crate::instance::{Session, Watch};
-use crate::policy::lifecycle::overrides::{Archive, Override, holds_up_promotion};
+use crate::instance::server::{loaded, replay, standbys};
+use crate::instance::{Sending, Session, Watch};
 use crate::policy::lifecycle::progress::STALLED;
-use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
+use crate::policy::lifecycle::promote::{CLIENTS_FIRST, Followers, Prospect, Step, next, prospect, waits_for_receiver};
 use crate::policy::lifecycle::raised::Lower;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, now};
@@ -372,16 +369,20 @@ fn after_losing_the_server(
     let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(20)), cx.deadline().at_most(EXITING));
     while processes::is_running(cx.instance()) {
         if !pace.step(time_limit) {
-            return Err(failure);
+            return false;
         }
     }
-    let words = launch::cause_of_exit(cx.instance(), cx.deadline()).unwrap_or_else(|| "it logged no cause".to_owned());
-    // Without `standby.signal` its recovery had ended, and the archive is not to blame.
-    let is_standby = signal_file::has_standby_signal(cx.instance());
-    if is_standby && overrides::uses_archive(cx, started_with) {
-        return Ok(Obstacle::ExitedWithArchive(words));
-    }
-    Err(Failure::generic(format!("{words}; the server exited during its promotion")))
+    true
+}
+
+/// Holds back the first monitor, which Pacemaker runs beside the start of the address. Its calls of Pacemaker's tools
+/// would take the processors from that, and from the standby that commits wait for.
+pub fn let_clients_go_first(cx: &Context, session: &Session) {
+    let since = cx.notes.load().history.promoted_at_ms.and_then(|promoted| now_ms()?.checked_sub(promoted));
+    let Some(left) = since.and_then(|ms| CLIENTS_FIRST.checked_sub(Duration::from_millis(ms))) else { return };
+    let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(25)), cx.deadline().at_most(left));
+    let has_no_stream = |sending: Sending| sending.receivers.iter().all(|it| it.state != SenderState::Streaming);
+    while standbys::sending(session, cx.deadline()).is_ok_and(has_no_stream) && pace.step(time_limit) {}
 }
 
 pub(super) fn now_ms() -> Option<u64> {

@@ -10,7 +10,7 @@ use super::takeover::{self, Check};
 use super::{startup, unlogged};
 use crate::agent::context::Context;
 use crate::agent::steps::election::unmonitored;
-use crate::agent::steps::follow;
+use crate::agent::steps::{follow, sync};
 use crate::agent::timer::Timer;
 use crate::cluster::{self, cib::Cib};
 use crate::instance::process::processes;
@@ -18,6 +18,8 @@ use crate::instance::{Ending, address, reconnection};
 use crate::policy::lifecycle::deferred_start::{
     BRIEFLY, Departure, Need, Stop, Successor, departure, need, need_while_waiting,
 };
+use crate::policy::lifecycle::promote::CLIENTS_FIRST;
+use crate::policy::sync::target::Wish;
 use crate::sys::{Deadline, Pace};
 use crate::types::Failure;
 
@@ -166,6 +168,11 @@ pub fn advance(cx: &Context) -> Result<Progress, Failure> {
             return Ok(Progress::AddressIsHere);
         }
         log::warn!("Pacemaker has not stopped {} on this node", listed(&deferred.departure));
+    }
+    // Where commits need not wait for this server, its start would only compete with those that they wait for.
+    let has_enough = |wish: Option<Wish>| deferred.has_all_wal.len() > wish.map_or(0, |wish| wish.standbys);
+    if cx.request.parameters.sync_zone.is_empty() && sync::mode::wish(cx).is_ok_and(has_enough) {
+        std::thread::sleep(CLIENTS_FIRST.min(cx.deadline().remaining() / 10));
     }
     start(cx, &deferred)?;
     // The other standbys have done this when they were notified of the promotion.
