@@ -61,6 +61,8 @@ enum Worker<'a> {
     Reconnect { timeline: String },
     /// Wakes the clients of the last primary.
     WakeClients,
+    /// Is a standby's `restore_command`.
+    RestoreWal(&'a [OsString]),
     /// Resumes or reconnects PgBouncer, or runs the checkpoint before its pause.
     Pgbouncer(&'a [OsString]),
     /// Takes a standby's step of a major upgrade.
@@ -76,6 +78,7 @@ impl<'a> Worker<'a> {
                 timeline: words.get(1).cloned().unwrap_or_default().to_string_lossy().into_owned(),
             }),
             "wake-clients" if is_from_agent() => Some(Worker::WakeClients),
+            policy::archive::delivery::WORKER => Some(Worker::RestoreWal(&words[1..])),
             "pgbouncer" => Some(Worker::Pgbouncer(words)),
             "upgrade-node" => Some(Worker::UpgradeNode(words)),
             _ => None,
@@ -95,6 +98,10 @@ impl<'a> Worker<'a> {
             }
             Worker::Reconnect { timeline } => agent::reconnect(&environment, &timeline),
             Worker::WakeClients => agent::wake_clients(&environment),
+            Worker::RestoreWal(words) => {
+                let words: Vec<_> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+                return i32::from(!instance::archive::restore_wal::run(&words));
+            }
             Worker::Pgbouncer(words) => return operator::pgbouncer_worker(words) as i32,
             Worker::UpgradeNode(words) => return operator::upgrade_worker(words) as i32,
         }

@@ -124,7 +124,7 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
     // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
     cx.notes.change(|notes| notes.wal.note_handed_to(if ending == Ending::Fast { handed } else { Vec::new() }));
     let is_handed_over = is_last && ending == Ending::Fast;
-    let launching = if is_handed_over { Launching::after_handing_over() } else { relaunch::as_noted(cx) };
+    let launching = if is_handed_over { Launching::already_compared() } else { relaunch::as_noted(cx) };
     let has_all_wal = if is_handed_over { close.unwrap_or_default() } else { Vec::new() };
     start_after(cx, ending, launching, has_all_wal, withdrawing)
 }

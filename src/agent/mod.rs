@@ -27,6 +27,7 @@ use context::{Context, print, reserve, start_log};
 use steps::change::requests;
 use steps::pgbouncer;
 use steps::report::reason_kind;
+use steps::server::last_words;
 pub use workers::rejoin;
 pub use workers::{reconnect, wake_clients};
 
@@ -47,7 +48,11 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let mut cx = Context::new(request);
     let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
     hooks::before(&cx, action);
-    let outcome = act(&mut cx, action);
+    let mut outcome = act(&mut cx, action);
+    // A start knows the words of the server that it has launched, and any others are old.
+    if matches!(action, Action::Monitor | Action::Promote | Action::Demote | Action::Stop) {
+        outcome = outcome.map_err(|failure| last_words::add_to(&cx, failure));
+    }
     reason_kind::publish_for_failure(&cx, action, &outcome);
     hooks::after(&cx, action);
     timing.end(|| format!("{outcome:?}"));

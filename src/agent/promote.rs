@@ -14,7 +14,6 @@ use crate::instance::process::progress;
 use crate::instance::server::observe;
 use crate::instance::{Session, Watch};
 use crate::policy::election::origin::Origin;
-use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{Step, next};
 use crate::policy::lifecycle::start::{self, RECOVERY};
@@ -28,7 +27,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 #[derive(Debug, PartialEq, Eq)]
 enum Recovery {
     GoesOn,
-    /// The next pass of the loop starts it without its archive.
+    /// The next pass of the loop starts it again.
     StoppedForRestart,
 }
 
@@ -40,8 +39,8 @@ pub fn run(cx: &Context) -> Outcome {
 }
 
 /// Makes this standby the primary. Starts the server if it is down and waits for its recovery, then has the
-/// election confirmed and promotes. A hanging archive causes a restart without it; a stuck server fails the action
-/// early if another node can take over. An existing primary is accepted only if the agent promoted it.
+/// election confirmed and promotes. A stuck server fails the action early if another node can take over.
+/// An existing primary is accepted only if the agent promoted it.
 fn start_and_promote(cx: &Context) -> Outcome {
     cx.notes.change(|notes| notes.transition.cancel_deferred_start());
     let mut launched = relaunch::as_noted(cx);
@@ -122,22 +121,16 @@ fn unblock_recovery(
     stand_ins: &mut Option<Vec<NodeName>>,
     waits_for: &str,
 ) -> Result<Recovery, Failure> {
-    match overrides::archive_state(cx, startup.idle_for()) {
-        Archive::Hangs => {
-            relaunch::leave_archive(cx, launched)?;
-            relaunch::note_relaunch(cx, launched);
-            return Ok(Recovery::StoppedForRestart);
-        }
-        Archive::Quiet => {
-            if startup.idle_for() >= STALLED {
-                // Without a primary no node's WAL grows, so the votes are read only once.
-                let stand_ins = stand_ins.get_or_insert_with(|| confirmation::stand_ins_by_votes(cx));
-                promotion::yield_if_stuck(cx, startup, stand_ins, waits_for)?;
-            }
-        }
-        // The startup process is idle because it waits for a file that may still come.
-        Archive::Fetches => {}
+    if startup.idle_for() < STALLED {
+        return Ok(Recovery::GoesOn);
     }
+    if overrides::waits_for_archive(cx) {
+        relaunch::warn_of_unchecked_archive();
+        return relaunch::stop_for_relaunch(cx, launched).map(|()| Recovery::StoppedForRestart);
+    }
+    // Without a primary no node's WAL grows, so the votes are read only once.
+    let stand_ins = stand_ins.get_or_insert_with(|| confirmation::stand_ins_by_votes(cx));
+    promotion::yield_if_stuck(cx, startup, stand_ins, waits_for)?;
     Ok(Recovery::GoesOn)
 }
 

@@ -24,11 +24,18 @@ const SETTINGS: [(&str, u32); 15] = [
 
 /// The statistics outlast a demotion, and the archiver does not.
 const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) \
-     then last_failed_wal end as unarchived, (select case when source = 'command line' then 'for now' else left((setting <> '')::text, 1) end \
-     from pg_settings \
-     where name = 'restore_command') as restores, \
+     then last_failed_wal end as unarchived, \
      case when last_archived_time > pg_postmaster_start_time() then last_archived_wal end as last_archived \
      from pg_stat_archiver";
+
+/// A standby's own value is pgbaton's, which runs the one of the files. The inner query would fail, and be logged, for a
+/// role that may not read them.
+const RESTORES: &str = "select case when source = 'command line' and setting = '' then 'for now' \
+     when setting not like '% restore-wal --config-file %' then left((setting <> '')::text, 1) \
+     when not has_table_privilege('pg_file_settings', 'select') then 'unknown' \
+     else left((query_to_xml($$select setting <> '' as is_set from pg_file_settings \
+     where lower(name) = 'restore_command' order by seqno desc limit 1$$, false, true, '')::text ~ '>true<')::text, 1) \
+     end as restores from pg_settings where name = 'restore_command'";
 
 /// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
 const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts and is_valid) as failover_slots, \
@@ -68,7 +75,7 @@ pub fn statements(version: u32) -> Vec<String> {
     let names = SETTINGS.iter().filter(|(_, since)| *since <= version).map(|(name, _)| name).chain(&SIZES);
     names
         .map(|name| format!("SHOW {name}"))
-        .chain([ARCHIVER, SLOTS, PLAIN_STANDBYS, ALL_SETTINGS].map(str::to_owned))
+        .chain([ARCHIVER, RESTORES, SLOTS, PLAIN_STANDBYS, ALL_SETTINGS].map(str::to_owned))
         .chain([checkpoint(version)])
         .collect()
 }

@@ -12,7 +12,7 @@
 //! | standby, needs WAL the primary has removed | `catching up from its archive`, while that may help | yes |
 //! | standby, does not stream | `not streaming`, or what keeps it from following | yes |
 //! | standby, does not stream, and has no room for a segment | `no space for WAL` | yes |
-//! | standby, started without an archive that hung | the same, and `without its archive` | yes |
+//! | standby, started without its archive | the same, and `without its archive` | yes |
 //! | standby, streams from its own server | `streaming from itself` | yes |
 //! | refuses the agent's login | `refuses the agent` | yes |
 //! | is being rewound or cloned | `rewinding`, `cloning 35 %` | yes |
@@ -238,8 +238,8 @@ impl Condition {
 
     /// Adds that the standby was started without its archive.
     pub fn without_archive(self) -> Self {
-        let reason = "restore_command hung or made the server exit, so it was started without its archive; once the archive works, restart \
-             the resource on this node";
+        let reason = "it was started without its archive; unless start_opts says so, that ends when it follows a primary \
+             on a newer timeline, or with a restart of the resource on this node";
         let state = self.state.with(Remark::WithoutArchive);
         let degraded = self.degraded.map_or(reason.to_owned(), |first| format!("{first}; {reason}"));
         Self::new(self.role, state, Some(degraded))

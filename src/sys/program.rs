@@ -162,6 +162,16 @@ impl Program {
         command
     }
 
+    /// The command with this process's environment, directory and streams, for a program that its caller has configured.
+    pub fn as_child(&self) -> Command {
+        let mut command = Command::new(&self.path);
+        command.args(&self.arguments);
+        if let Some(after) = self.alarm {
+            set_alarm(detach(&mut command, None), after);
+        }
+        command
+    }
+
     /// Starts the program without waiting for its end.
     pub fn spawn(&self) -> Result<Running, ProgramError> {
         self.watched(self.command().stdout(Stdio::piped()).stderr(Stdio::piped()), collect)

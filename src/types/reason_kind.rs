@@ -22,6 +22,8 @@ pub enum ReasonKind {
     TooFarBehind,
     /// The data directory is empty, lacks its WAL, or has a rewind or clone that cannot be finished.
     Incomplete,
+    /// The server has exited by itself, and the reason begins with its last words.
+    ServerExited,
     /// No command of pgbaton's is known to help. For example, an instance of another database cluster must not be
     /// cloned, because `pgdata` may be wrong.
     Other,
@@ -29,13 +31,14 @@ pub enum ReasonKind {
 
 impl ReasonKind {
     /// Other nodes read these words, so they never change.
-    const WORDS: [(Self, &'static str); 7] = [
+    const WORDS: [(Self, &'static str); 8] = [
         (Self::VolumeFull, "volume-full"),
         (Self::UnfinishedUpgrade, "unfinished-upgrade"),
         (Self::UnfinishedRestore, "unfinished-restore"),
         (Self::Diverged, "diverged"),
         (Self::TooFarBehind, "too-far-behind"),
         (Self::Incomplete, "incomplete"),
+        (Self::ServerExited, "server-exited"),
         (Self::Other, "other"),
     ];
 
@@ -57,9 +60,12 @@ impl ReasonKind {
     pub fn is_cured_by_clone(self) -> bool {
         match self {
             Self::Diverged | Self::TooFarBehind | Self::Incomplete => true,
-            Self::VolumeFull | Self::OldPaths(_) | Self::UnfinishedUpgrade | Self::UnfinishedRestore | Self::Other => {
-                false
-            }
+            Self::VolumeFull
+            | Self::OldPaths(_)
+            | Self::UnfinishedUpgrade
+            | Self::UnfinishedRestore
+            | Self::ServerExited
+            | Self::Other => false,
         }
     }
 }

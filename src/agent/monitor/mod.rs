@@ -13,7 +13,7 @@ use super::steps::clients::listing;
 use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::report::{self, healthy};
 use super::steps::server::deferred_start::{self, Progress};
-use super::steps::server::{recovery, takeover, unlogged};
+use super::steps::server::{last_words, recovery, takeover, unlogged};
 use super::steps::{login_refused, rejoin, remedy, site};
 use crate::cluster::attributes;
 use crate::instance::Watch;
@@ -98,7 +98,7 @@ fn monitor_server(cx: &mut Context) -> Outcome {
 
 /// The start that follows may succeed, and the server exit again in its replay. Then only this failure can tell why.
 fn report_exit(cx: &Context) -> Outcome {
-    match launch::cause_of_exit(cx.instance(), cx.deadline().at_most(Duration::from_millis(200))) {
+    match last_words::read(cx) {
         Some(words) => Err(Failure::new(ExitCode::NotRunning, format!("{words}; the server has exited"))),
         None => Ok(ExitCode::NotRunning),
     }

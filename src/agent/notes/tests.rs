@@ -127,6 +127,8 @@ fn format_1_is_read_and_written_whole() {
     let mut stored: Value = serde_json::from_str(sample).unwrap();
     // Which placeholders are due shows in pg_wal, and a release that misses these names looks there again.
     stored.as_object_mut().unwrap().retain(|name, _| !name.starts_with("planted_"));
+    // No archive holds up a start now, so none has to be left out.
+    stored["relaunch"].as_object_mut().unwrap().remove("without_archive");
     assert_contains(&written, &stored, "notes");
 }
 

@@ -31,7 +31,8 @@ const DELIVERY: Duration = Duration::from_secs(60);
 const PAGE: usize = 8192;
 
 /// Runs the command `$1` in the directory `$0`. At `SIGALRM` it terminates its whole process group.
-const UNTIL_ALARM: &str = r#"trap 'trap "" TERM; kill -TERM 0; wait; exit 124' ALRM; (cd "$0" && eval "$1") & wait $!"#;
+pub(super) const UNTIL_ALARM: &str =
+    r#"trap 'trap "" TERM; kill -TERM 0; wait; exit 124' ALRM; (cd "$0" && eval "$1") & wait $!"#;
 
 /// Runs a configured command in the data directory, as the server would. After `longest`, the shell terminates it and
 /// its children. Do not give it a pipe: WAL-G's `wal-fetch` leaves a prefetcher behind, which would hold that.

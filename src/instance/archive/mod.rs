@@ -7,6 +7,7 @@
 //! | [`worker`] | Gives the archiver those files one by one, and judges its refusals |
 //! | [`fetch`] | Brings a file from another node |
 //! | [`commands`] | Runs `restore_command` |
+//! | [`restore_wal`] | Stands between a standby and its `restore_command` |
 //! | [`by_command`] | Runs `archive_command`, where no primary takes the files over |
 //! | [`backlog`] | How long files have waited, for the warnings |
 
@@ -14,6 +15,7 @@ pub mod backlog;
 pub(in crate::instance) mod by_command;
 pub mod commands;
 mod fetch;
+pub mod restore_wal;
 pub mod status;
 pub mod unarchived;
 pub mod worker;

@@ -2,6 +2,7 @@
 
 pub mod as_owner;
 pub mod auto_conf;
+pub mod config_files;
 pub mod control;
 pub mod data_directory;
 pub mod entry;

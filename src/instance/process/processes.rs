@@ -13,8 +13,10 @@ use super::scanner::Processes;
 use crate::instance::Instance;
 use crate::instance::files::pidfile::read;
 use crate::instance::files::{control, signal_file};
+use crate::policy::archive::delivery::is_checked;
 use crate::policy::lifecycle::overrides::Override;
 use crate::sys::{Deadline, take_out_of_sessions};
+use crate::types::given_settings;
 use crate::types::{Failure, Timeline};
 
 /// The server processes of the data directory. Resolving its path takes 30 system calls, so that is repeated only when
@@ -119,6 +121,13 @@ pub(in crate::instance) fn logged_in(instance: &Instance) -> BTreeSet<i32> {
 /// The configuration overrides that the server runs with; `None` also when no postmaster is alive.
 pub fn overrides(instance: &Instance) -> Option<Override> {
     Override::of(&arguments(instance)?)
+}
+
+/// Whether the running server would run a configured `restore_command`, and not pgbaton: the agent has not started it.
+pub fn runs_restore_command_itself(instance: &Instance) -> bool {
+    let given = given_settings(&arguments(instance).unwrap_or_default());
+    let command = given.into_iter().rfind(|(name, _)| name == "restore_command");
+    command.is_none_or(|(_, command)| !command.is_empty() && !is_checked(&command))
 }
 
 /// Whether the running server is pinned to this timeline instead of following the latest.

@@ -169,7 +169,7 @@ pub fn watch_shutdown(instance: &Instance) -> Watch {
 }
 
 /// Watches one process.
-pub(super) fn watch_process(pid: i32) -> Watch {
+pub(in crate::instance) fn watch_process(pid: i32) -> Watch {
     Watch::over(Whom::These(vec![pid]))
 }
 

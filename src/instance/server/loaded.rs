@@ -5,9 +5,11 @@ use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use crate::instance::Instance;
+use crate::instance::archive::restore_wal;
 use crate::instance::files::shared_settings::{MARK, NAME};
 use crate::instance::files::{control, settings};
 use crate::instance::process::processes;
+use crate::policy::archive::delivery::is_checked;
 use crate::policy::change::pending::{Loaded, Origin, dropped_at_restart};
 use crate::policy::lifecycle::raised::{Lower, SIZES, as_given, lower};
 use crate::policy::settings::Settings;
@@ -32,8 +34,14 @@ pub fn settings(session: &Session, shared: &SharedSettings, deadline: Deadline) 
     Ok(session.query(&sql, deadline)?.iter().filter_map(loaded).collect())
 }
 
-/// Makes the settings that only this start had on its command line count like those of a file.
-pub fn forget_dropped_options(instance: &Instance, loaded: &mut [Loaded]) {
+/// Makes the settings that only this start had on its command line count like those of a file. Of `restore_command`,
+/// the one that pgbaton runs counts.
+pub fn forget_dropped_options(instance: &Instance, loaded: &mut [Loaded], deadline: Deadline) {
+    if let Some(setting) = loaded.iter_mut().find(|it| it.name == "restore_command" && is_checked(&it.value))
+        && let Some(command) = restore_wal::configured(instance, deadline)
+    {
+        setting.value = command;
+    }
     let given = given_settings(&processes::arguments(instance).unwrap_or_default());
     let start_opts = given_settings(&settings::split_words(&instance.parameters.start_opts).unwrap_or_default());
     let dropped = dropped_at_restart(&given, &start_opts);

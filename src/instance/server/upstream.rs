@@ -112,9 +112,7 @@ const FOLLOWING_COLUMNS: &str = "pg_is_wal_replay_paused() as paused, \
      (select last_failed_wal like '%.history' and last_failed_time > coalesce(last_archived_time, '-infinity') \
      from pg_stat_archiver where current_setting('archive_mode') = 'always') as fails_with_history";
 
-/// `restore_command` is a setting since version 12.
-const ARCHIVE_QUERY: &str = "select coalesce(current_setting('restore_command', true), '') <> '' as has_command, \
-     pg_is_wal_replay_paused() as paused, pg_last_wal_replay_lsn() as replayed";
+const ARCHIVE_QUERY: &str = "select pg_is_wal_replay_paused() as paused, pg_last_wal_replay_lsn() as replayed";
 
 /// What a standby reports about receiving and replaying WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,15 +145,11 @@ impl Following {
     }
 }
 
-/// Whether this standby has an archive, and how far it has replayed: 0/0 if it has replayed nothing yet.
-pub fn recovery_from_archive(session: &Session, deadline: Deadline) -> Result<Look, SqlError> {
+/// How far this standby has replayed: 0/0 if it has replayed nothing yet.
+pub fn recovery_from_archive(session: &Session, has_command: bool, deadline: Deadline) -> Result<Look, SqlError> {
     let row = session.row(ARCHIVE_QUERY, deadline)?;
     let row = row.ok_or_else(|| SqlError::Broken("the standby did not report its archive recovery".to_owned()))?;
-    Ok(Look {
-        has_command: row.is_true("has_command"),
-        is_paused: row.is_true("paused"),
-        replayed: row.get("replayed").unwrap_or(Lsn(0)),
-    })
+    Ok(Look { has_command, is_paused: row.is_true("paused"), replayed: row.get("replayed").unwrap_or(Lsn(0)) })
 }
 
 /// Queries the standby's replication state. Without this node's name, streaming from itself is not detected.

@@ -1,6 +1,7 @@
 //! The WAL on disk.
 
 pub mod commits;
+pub mod content;
 pub mod end;
 pub mod first_segment;
 pub mod gap;

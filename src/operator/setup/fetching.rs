@@ -62,6 +62,7 @@ impl Fetching {
         }
         let Some(command) = self.command() else { return Ok(()) };
         // This node gets the primary's configuration.
+        // A primary that was a standby shows pgbaton's command instead, and then only the copy can tell.
         let lacks_archive = source.query("SHOW restore_command")?.trim().is_empty();
         let usable = match unusable(command, !primary.tablespaces.is_empty(), lacks_archive) {
             Some(why) => Err(why.to_owned()),

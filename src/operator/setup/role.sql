@@ -5,6 +5,9 @@ COMMENT ON ROLE :"role" IS 'pgbaton';
 GRANT CONNECT, TEMP ON DATABASE postgres TO :"role";
 GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
     pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO :"role";
+-- For doctor: a server's own restore_command is pgbaton's, and the configured one shows only there.
+GRANT SELECT ON pg_file_settings TO :"role";
+GRANT EXECUTE ON FUNCTION pg_show_all_file_settings() TO :"role";
 SELECT format('GRANT %I TO %I', rolname, :'role') FROM pg_roles
     WHERE rolname IN ('pg_checkpoint', 'pg_use_reserved_connections') \gexec
 -- For new nodes: a base backup lacks the configuration outside the data directory.

@@ -9,7 +9,12 @@ pub fn archive_command_for(command: &str, path: &str, name: &str) -> String {
 /// `restore_command` for one file. A command may remove all that is older than `%r`, so that is the name before all WAL,
 /// which a server without a restartpoint gives too (`RestoreArchivedFile` in xlogarchive.c).
 pub fn restore_command_for(command: &str, path: &str, name: &str) -> String {
-    expanded(command, &[('p', path), ('f', name), ('r', "000000000000000000000000")])
+    restore_command_since(command, path, name, "000000000000000000000000")
+}
+
+/// The same for a server that has named the oldest file that it needs.
+pub fn restore_command_since(command: &str, path: &str, name: &str, oldest_needed: &str) -> String {
+    expanded(command, &[('p', path), ('f', name), ('r', oldest_needed)])
 }
 
 fn expanded(command: &str, values: &[(char, &str)]) -> String {

@@ -17,6 +17,7 @@
 //! Only where no primary publishes an extent, as at a standby site, does a former primary run `archive_command` itself.
 
 pub mod command;
+pub mod delivery;
 pub mod extent;
 pub mod files;
 pub mod placeholders;

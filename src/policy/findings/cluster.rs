@@ -11,6 +11,7 @@ use crate::policy::overview::commits;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
+use crate::types::ReasonKind;
 use crate::types::{NodeName, Recorded, SyncMode, for_shell, listed};
 
 /// Pacemaker's unit requires Corosync's, but not the quorum device's.
@@ -158,7 +159,14 @@ pub(super) fn no_primary(facts: &ClusterFacts, findings: &mut FindingList) -> Ch
     if overview.serving().is_none_or(is_dead) {
         let finding = findings.error("no promoted node is known to take writes");
         let is_stuck = overview.status.has_quorum && !may_end_by_itself(overview, &facts.published);
-        if is_stuck && Loss::plan(overview, &facts.published, &facts.reachability, None).is_ok() {
+        // A server that exits in its promotion has the data. What it lacks is a cure for that.
+        let has_exited = |(failure, kind): &(FailedAction, ReasonKind)| {
+            *kind == ReasonKind::ServerExited && failure.action == "promote"
+        };
+        if is_stuck
+            && !facts.reason_kinds.iter().any(has_exited)
+            && Loss::plan(overview, &facts.published, &facts.reachability, None).is_ok()
+        {
             let condition = "the missing data is gone for good (it shows the price, and asks)";
             finding.last_resort(condition, facts.own("accept-loss"));
         }

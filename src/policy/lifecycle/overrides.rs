@@ -11,8 +11,6 @@
 //! | stopped uncleanly, no primary now or on a newer timeline, restores from an archive | on its own timeline |
 //! | may have WAL beyond a newer timeline's fork, under `archive_mode=always` | on its own timeline, without its archive |
 //! | exited during startup, and restores from an archive | once more, on its own timeline |
-//! | has a `restore_command` that hangs | again (a restart), without its archive |
-//! | is told to promote, and exits while it has a `restore_command` | again, without its archive |
 //! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | again (a restart), without an upstream |
 //! | any other | as it is configured |
 //!
@@ -27,19 +25,8 @@
 //! (`XLogFileReadAnyTLI`), and be corrupted. With this override it cannot follow a timeline switch: once there is a
 //! primary on a newer timeline, it is compared with that, and repaired or restarted.
 //!
-//! *Without its archive*: the startup process waits indefinitely for `restore_command` before it accepts connections,
-//! retries the primary or ends its recovery (`RestoreArchivedFile`, which calls `system`). An unreachable archive would
-//! keep every node from starting and from being promoted. Only time distinguishes it from a slow one:
-//!
-//! | `restore_command` | it |
-//! |---|---|
-//! | has been running for less than [`SLOW`] | is waited for |
-//! | for longer, and it and the startup process did something within [`STALLED`] | is waited for |
-//! | for longer, and they did nothing | hangs |
-//! | is not set, or `recovery_end_command` is set too | is never given up: what hangs may be another command |
-//!
-//! With `archive_mode=always`, a standby archives the last segment of a timeline as it has it, up to the fork. A server
-//! that restores this copy replaces its own longer one (`KeepFileRestoredFromArchive`), before it can be kept aside.
+//! *Without its archive*: with `archive_mode=always`, a standby archives the last segment of a timeline as it has it,
+//! up to the fork, and then the segments of the new timeline. The server must keep to its own WAL until that is compared.
 //!
 //! The node loses nothing: only the WAL in its `pg_wal` counts for it anyway. The next start restores the archive
 //! setting.
@@ -60,8 +47,6 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::progress::STALLED;
-use crate::policy::settings::Settings;
 use crate::types::{History, Position, Stretch, Timeline};
 
 /// The overrides, passed in addition to the parameter `start_opts`.
@@ -71,7 +56,7 @@ pub enum Override {
     Alone,
     /// Only on this timeline.
     OnTimeline(Timeline),
-    /// Without an archive that hangs, and on this timeline only if it was to be started so.
+    /// Without its archive, and on this timeline only if it was to be started so.
     WithoutArchive(Option<Timeline>),
 }
 
@@ -100,7 +85,7 @@ impl Override {
         }
     }
 
-    /// The overrides that replace `before` when the archive hangs.
+    /// The overrides that replace `before` to leave out the archive.
     pub fn without_archive(before: Option<Self>) -> Self {
         match before {
             None => Override::WithoutArchive(None),
@@ -174,71 +159,15 @@ pub fn second_try(
     }
 }
 
-/// For this long an archive counts as merely slow: the first byte of a file may come from a tape.
-pub const SLOW: Duration = Duration::from_secs(30);
-
-/// How long a server that needs its archive runs without it. The archive may hang again, but is retried before it is
-/// judged unable to help (see [`crate::policy::rejoin::archive::TIME_LIMIT`]).
+/// How long a server that needs its archive runs without it. The archive is asked before it is judged
+/// unable to help (see [`crate::policy::rejoin::archive::TIME_LIMIT`]).
 const ARCHIVE_AGAIN: Duration = Duration::from_secs(240);
-
-/// What `restore_command` does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Archive {
-    /// It is not running.
-    Quiet,
-    /// It may still deliver a file.
-    Fetches,
-    /// It hangs.
-    Hangs,
-}
-
-/// Judges `restore_command` by how long it has been `running`, and how long it and the startup process have been
-/// `idle`.
-pub fn archive(running: Option<Duration>, idle: Duration) -> Archive {
-    match running {
-        None => Archive::Quiet,
-        Some(running) if running >= SLOW && idle >= STALLED => Archive::Hangs,
-        Some(_) => Archive::Fetches,
-    }
-}
-
-/// Whether the archive holds up a promotion that was `ordered` this long ago and has this much `time`. Even a command
-/// that times out is run again for each file that PostgreSQL asks for (`writeTimeLineHistory`, `findNewestTimeLine` in
-/// timeline.c).
-pub fn holds_up_promotion(ordered: Duration, time: Duration, running: impl FnOnce() -> Option<Duration>) -> bool {
-    const GLANCE: Duration = Duration::from_secs(3);
-    ordered >= SLOW.min(time / 3) && running().is_some_and(|running| running >= GLANCE)
-}
 
 /// The timeline whose archived history file made the start fail, from the server's English message (`StartupXLOG`).
 pub fn misleading(words: &str) -> Option<Timeline> {
     let (_, rest) = words.split_once("requested timeline ")?;
     let (number, _) = rest.split_once(" is not a child of this server's history")?;
     number.parse().ok()
-}
-
-/// The settings that [`may_give_up_archive`] reads.
-pub const COMMANDS: [&str; 2] = ["restore_command", "recovery_end_command"];
-
-/// Whether a child of the startup process that hangs can only be `restore_command`.
-pub fn may_give_up_archive(settings: &Settings) -> bool {
-    let [restores, ends] = COMMANDS.map(|name| settings.get(name).is_some_and(|command| !command.is_empty()));
-    restores && !ends
-}
-
-/// Like [`archive`], but one that may not be given up is quiet. The facts cost time, and are read only if needed.
-pub fn archive_to_act_on(
-    idle: Duration,
-    running: impl FnOnce() -> Option<Duration>,
-    commands: impl FnOnce() -> Settings,
-) -> Archive {
-    if idle < STALLED {
-        return Archive::Quiet;
-    }
-    match archive(running(), idle) {
-        Archive::Hangs if !may_give_up_archive(&commands()) => Archive::Quiet,
-        found => found,
-    }
 }
 
 /// The abandoned timeline of a standby at `own` that has the histories of these `younger` timelines and must follow
@@ -264,21 +193,6 @@ pub fn hides_checkpoint(checkpoint: Position, target: &History) -> bool {
 mod tests {
     use super::*;
     use crate::types::Lsn;
-
-    #[test]
-    fn an_archive_that_gives_up_in_time_holds_up_no_promotion_either() {
-        for (ordered, time, running, expected) in [
-            (29, 100, Some(20), false),
-            (30, 100, Some(3), true),
-            (30, 100, Some(2), false),
-            (90, 100, None, false),
-            (9, 27, Some(3), true),
-            (8, 27, Some(8), false),
-        ] {
-            let (running, s) = (running.map(Duration::from_secs), Duration::from_secs);
-            assert_eq!(holds_up_promotion(s(ordered), s(time), || running), expected, "{ordered} {running:?}");
-        }
-    }
 
     const OWN: Override = Override::OnTimeline(Timeline(2));
     const WITHOUT: Override = Override::WithoutArchive(None);
@@ -356,16 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn an_archive_that_is_slow_is_not_one_that_hangs() {
-        let s = Duration::from_secs;
-        for (running, idle, expected) in [
-            (None, s(100), Archive::Quiet),
-            (Some(s(29)), s(29), Archive::Fetches),
-            (Some(s(3600)), s(9), Archive::Fetches),
-            (Some(s(30)), s(10), Archive::Hangs),
-        ] {
-            assert_eq!(archive(running, idle), expected, "{running:?} {idle:?}");
-        }
+    fn leaving_out_the_archive_keeps_the_other_overrides() {
         for (before, expected) in [
             (None, WITHOUT),
             (Some(OWN), Override::WithoutArchive(Some(Timeline(2)))),
@@ -373,16 +278,6 @@ mod tests {
         ] {
             assert_eq!(Override::without_archive(before), expected);
         }
-    }
-
-    #[test]
-    fn the_archive_is_given_up_only_if_no_other_command_can_hang() {
-        for (restore, end, expected) in [("cp", "", true), ("cp", "rm", false), ("", "", false), ("", "rm", false)] {
-            let settings = [("restore_command", restore), ("recovery_end_command", end)];
-            let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-            assert_eq!(may_give_up_archive(&settings), expected, "{restore} {end}");
-        }
-        assert!(!may_give_up_archive(&Settings::new()));
     }
 
     #[test]
@@ -417,19 +312,6 @@ mod tests {
         ] {
             let checkpoint = Position { timeline: Timeline(2), end: Lsn(0x100) };
             assert_eq!(hides_checkpoint(checkpoint, &history.parse().unwrap()), expected, "{history}");
-        }
-    }
-
-    #[test]
-    fn only_a_command_that_must_be_restore_command_counts_as_hanging() {
-        let set = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), "fetch".to_owned())).collect();
-        for (idle, running, commands, expected) in [
-            (STALLED, SLOW, &COMMANDS[..1], Archive::Hangs),
-            (STALLED, SLOW, &COMMANDS[..], Archive::Quiet),
-            (STALLED, SLOW / 2, &COMMANDS[..], Archive::Fetches),
-            (STALLED / 2, SLOW, &COMMANDS[..1], Archive::Quiet),
-        ] {
-            assert_eq!(archive_to_act_on(idle, || Some(running), || set(commands)), expected, "{idle:?} {commands:?}");
         }
     }
 }

@@ -16,6 +16,7 @@ impl ReportedWal {
             ReasonKind::Diverged => ReportedWal::Diverged,
             ReasonKind::TooFarBehind => ReportedWal::AllOnPrimary,
             ReasonKind::VolumeFull
+            | ReasonKind::ServerExited
             | ReasonKind::OldPaths(_)
             | ReasonKind::UnfinishedUpgrade
             | ReasonKind::UnfinishedRestore

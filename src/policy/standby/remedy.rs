@@ -13,7 +13,7 @@
 //! | was started with overrides that are obsolete | restart it without them |
 //! | may target an abandoned timeline, and [`LOOKS`] monitors in a row saw no stream | restart it on the primary's timeline |
 //! | needs WAL that the primary has removed | let its archive supply that, or else clone it |
-//! | has a `restore_command` that hangs | restart it without its archive |
+//! | was not started by the agent, and waits for its `restore_command` | restart it, so that pgbaton runs that |
 //!
 //! A restart ends the standby's queries, and replay begins again at the last restartpoint. So a restart that has not
 //! helped is not repeated, and one that only changes the target timeline waits until the WAL at hand is replayed.

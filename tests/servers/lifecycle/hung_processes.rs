@@ -10,9 +10,9 @@ use nix::sys::signal::Signal;
 
 use crate::support::agent::Answer;
 use crate::support::cluster::Cluster;
-use crate::support::node::{Node, Seen, as_owner, as_owner_of_files, own, run};
+use crate::support::node::{Node, Seen, as_owner, as_owner_of_files, run};
 use crate::support::processes::{await_titled, servers_in, signal, working_in};
-use crate::support::rejoin::{bindir_with, promote};
+use crate::support::rejoin::promote;
 use crate::support::transition::Promotion;
 use crate::support::wait_until;
 
@@ -620,8 +620,6 @@ fn goes_away(node: &Node) -> PathBuf {
     away
 }
 
-const WITHOUT: &str = "without its archive";
-
 /// As two monitors in a row see it.
 fn state_of(node: &Node) -> String {
     for _ in 0..2 {
@@ -638,53 +636,20 @@ fn a_node_whose_archive_hangs_starts_with_what_it_has_and_is_promoted() {
     let node = crashed_standby(&cluster, "create table late as select 1 as row");
     goes_away(&node);
     let answer = node.call("start").timeout(60_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(45));
-    assert_eq!(answer.logged(WITHOUT), 1, "{answer:#?}");
+    within(&answer, Duration::from_secs(15));
     node.await_seen(Seen::Standby);
-    assert_eq!(node.sql("show restore_command"), "");
     assert_eq!(cluster.attributes.scores(), "srv1=1");
-    assert_eq!(state_of(&node), "not streaming, without its archive");
+    assert_eq!(state_of(&node), "not streaming");
     let promotion = Promotion::new(&node, &["srv1"]);
     promotion.announce(&[&node]);
     promotion.promote().expect_code(0);
     assert_eq!(node.sql("select row from late"), "1");
 }
 
-/// A node gets its archive back with its next start.
-#[test]
-#[ignore = "long"]
-fn a_standby_that_was_started_without_its_archive_follows_and_says_so() {
-    let (_cluster, primary, standbys) = in_service("");
-    standbys[0].crash();
-    primary.sql("create table late as select 1 as row");
-    let away = goes_away(&standbys[0]);
-    standbys[0].call("start").timeout(60_000).run().expect_code(0);
-    primary.await_streaming("srv2");
-    assert_eq!(state_of(&standbys[0]), "streaming, without its archive");
-    fs::remove_file(away).unwrap();
-    standbys[0].call("stop").timeout(60_000).run().expect_code(0);
-    standbys[0].call("start").timeout(60_000).run().expect_code(0);
-    assert_ne!(standbys[0].sql("show restore_command"), "");
-    primary.await_streaming("srv2");
-    assert_eq!(state_of(&standbys[0]), "streaming");
-}
-
-/// Nothing is seen of a command that waits for a tape.
-#[test]
-#[ignore = "long"]
-fn an_archive_that_is_slow_is_waited_for() {
-    let cluster = Cluster::new();
-    let node = crashed_standby(&cluster, "create table late as select 1 as row");
-    node.configure("restore_command = 'sleep 14; false'");
-    let answer = node.call("start").timeout(60_000).run().expect_code(0);
-    assert!(answer.elapsed > Duration::from_secs(13), "{answer:#?}");
-    assert_eq!(answer.logged(WITHOUT), 0, "{answer:#?}");
-}
-
 /// It is asked once more when the primary is gone, and before a server takes writes: by each candidate.
 #[test]
 #[ignore = "long"]
-fn a_candidate_whose_archive_hangs_is_promoted_without_it() {
+fn a_candidate_that_runs_a_hanging_restore_command_itself_is_restarted_and_promoted() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
     for standby in &standbys {
@@ -701,101 +666,14 @@ fn a_candidate_whose_archive_hangs_is_promoted_without_it() {
     let promotion = Promotion::new(&standbys[0], &["srv2", "srv3"]).timeout(60_000);
     promotion.announce(&[&standbys[0], &standbys[1]]);
     let answer = promotion.promote().expect_code(0);
-    within(&answer, Duration::from_secs(50));
-    assert_eq!(answer.logged(WITHOUT), 1, "{answer:#?}");
+    within(&answer, Duration::from_secs(25));
+    assert_eq!(answer.logged("runs restore_command itself"), 1, "{answer:#?}");
     assert_eq!(standbys[0].sql("select row from late"), "1");
 
     let answer = standbys[1].call("demote").timeout(120_000).run().expect_code(0);
     within(&answer, BEFORE_A_STALL);
     let answer = standbys[1].call("stop").timeout(60_000).run().expect_code(0);
     within(&answer, BOUND);
-}
-
-/// The primary lost its power while `cp` archived a segment.
-#[test]
-fn a_candidate_whose_archive_has_half_a_segment_is_promoted_without_it() {
-    let cluster = Cluster::new();
-    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
-    let standby = &standbys[0];
-    let half = standby.data.with_file_name("half");
-    standby.configure(&format!("restore_command = 'cp {}/%f %p'", half.display()));
-    standby.stop_fast();
-    // The agent knows the log only of a server that it has started.
-    standby.call("start").run().expect_code(0);
-    primary.sql("create table late as select 1 as row");
-    primary.await_streaming("srv2");
-    let segment = primary.sql("select pg_walfile_name(pg_current_wal_lsn())");
-    primary.stop_fast();
-    cluster.take_address_away();
-    let wal = fs::read(primary.data.join("pg_wal").join(&segment)).unwrap();
-    fs::create_dir(&half).unwrap();
-    fs::write(half.join(&segment), &wal[..wal.len() / 2]).unwrap();
-
-    let promotion = Promotion::new(standby, &["srv2"]).timeout(60_000);
-    promotion.announce(&[standby]);
-    let answer = promotion.promote().expect_code(0);
-    assert_eq!([answer.logged("has wrong size"), answer.logged(WITHOUT)], [1, 1], "{answer:#?}");
-    assert_eq!(standby.sql("insert into late values (2) returning (select row from late)"), "1");
-}
-
-/// The replay may outlast the action, and the next one would have to begin it again.
-#[test]
-#[ignore = "long"]
-fn a_promotion_that_failed_leaves_a_hanging_archive_out_of_the_next_start() {
-    let cluster = Cluster::new();
-    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
-    let standby = &standbys[0];
-    asks_an_archive(standby);
-    standby.stop_fast();
-    standby.run_as_standby();
-    let away = goes_away(standby);
-    primary.await_streaming("srv2");
-    primary.stop_fast();
-    cluster.take_address_away();
-    let promotion = Promotion::new(standby, &["srv2"]).timeout(60_000);
-    promotion.announce(&[standby]);
-    // The promotion fails once it has restarted the server.
-    let script =
-        format!("grep -qsx {} \"$2/postmaster.pid\" && exec $real \"$@\"; exit 1", standby.postmaster().unwrap());
-    let once = bindir_with(standby, "pg_controldata", &script);
-    let call = promotion.told(standby.call("promote").parameter("bindir", once.to_str().unwrap()));
-    call.run().expect_code(1);
-    // In one transition, as Pacemaker recovers it.
-    standby.call("demote").run().expect_code(0);
-    standby.call("start").timeout(60_000).run().expect_code(0);
-    assert_eq!(standby.sql("show restore_command"), "");
-    // By a person, when it is back.
-    fs::remove_file(away).unwrap();
-    standby.call("stop").run().expect_code(0);
-    standby.call("start").timeout(60_000).run().expect_code(0);
-    assert_ne!(standby.sql("show restore_command"), "");
-}
-
-/// It was lost for a while, and what the primary wrote last is there only.
-#[test]
-#[ignore = "long"]
-fn a_standby_that_was_started_without_its_archive_is_promoted_with_it_when_that_has_more() {
-    let cluster = Cluster::new();
-    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
-    let standby = &standbys[0];
-    let archive = standby.directory_beside("archive");
-    standby.stop_fast();
-    standby.configure(&format!("restore_command = 'cp {}/%f %p'", archive.display()));
-    standby.call("start").parameter("start_opts", "-c restore_command=").run().expect_code(0);
-    primary.await_streaming("srv2");
-    cluster.take_address_away();
-    primary.sql("select pg_terminate_backend(pid) from pg_stat_replication");
-    wait_until("the receiver has ended", || standby.sql("select count(*) from pg_stat_wal_receiver") == "0");
-    primary.sql("create table late as select 1 as row");
-    let segment = primary.sql("select pg_walfile_name(pg_current_wal_lsn())");
-    primary.sql("select pg_switch_wal()");
-    fs::copy(primary.data.join("pg_wal").join(&segment), archive.join(&segment)).unwrap();
-    own(&archive.join(&segment));
-    primary.crash();
-    let promotion = Promotion::new(standby, &["srv2"]).timeout(60_000);
-    promotion.announce(&[standby]);
-    promotion.promote().expect_code(0);
-    assert_eq!(standby.sql("select row from late"), "1");
 }
 
 /// The connection to the primary was lost for a moment, and the archive is asked before the primary is tried again.
@@ -818,8 +696,8 @@ fn a_standby_whose_archive_hangs_at_night_comes_back_to_its_primary() {
         standby.call("monitor").timeout(30_000).run().expect_code(0);
         std::thread::sleep(Duration::from_secs(3));
     }
-    assert!(begin.elapsed() > Duration::from_secs(30), "this proves nothing");
-    assert_eq!(state_of(standby), "streaming, without its archive");
+    assert!(begin.elapsed() > Duration::from_secs(5), "this proves nothing");
+    assert_eq!(state_of(standby), "streaming");
 }
 
 #[test]

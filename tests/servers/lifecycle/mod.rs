@@ -14,6 +14,7 @@ mod other_users;
 mod reconnection;
 mod refused_login;
 mod reload;
+mod restore_command;
 mod slow_logins;
 mod standby_health;
 mod states;

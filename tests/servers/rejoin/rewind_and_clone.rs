@@ -532,7 +532,7 @@ fn a_standby_that_can_catch_up_from_its_archive_is_not_cloned() {
 /// Its archive may be back in a moment.
 #[test]
 #[ignore = "long"]
-fn a_standby_that_was_started_without_an_archive_that_hangs_is_not_cloned_at_once() {
+fn a_standby_whose_archive_hangs_is_not_cloned_at_once() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
     let (primary, mut standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -547,7 +547,7 @@ fn a_standby_that_was_started_without_an_archive_that_hangs_is_not_cloned_at_onc
     wait_until("it is shown", || {
         primary.call("monitor").run().expect_code(8);
         standby.call("monitor").parameter("rejoin", "clone").timeout(10_000).run().expect_code(0);
-        cluster.attributes.state("srv2") == "too far behind, without its archive"
+        cluster.attributes.state("srv2") == "catching up from its archive"
     });
     assert_eq!(standby.seen(), Seen::Standby);
     assert!(standby.kept_aside().is_empty());

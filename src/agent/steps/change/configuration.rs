@@ -96,7 +96,7 @@ fn apply_and_describe(cx: &Context, before: About, session: Option<&Session>, de
     let renewed = renewed.map(|session| keep_size::maintain(cx, &session).unwrap_or(session));
     let session = renewed.as_ref().or(session);
     let Some(Ok(mut found)) = session.map(|session| loaded::settings(session, &shared, deadline)) else { return about };
-    loaded::forget_dropped_options(cx.instance(), &mut found);
+    loaded::forget_dropped_options(cx.instance(), &mut found, cx.deadline());
     let in_doubt: Vec<_> = found.iter().filter(|it| it.is_in_doubt()).map(|it| it.name.as_str()).collect();
     described(about, &found, &settings::read(cx.instance(), &in_doubt, deadline).unwrap_or_default(), &shared)
 }

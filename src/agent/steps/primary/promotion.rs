@@ -24,7 +24,7 @@ use crate::policy::lifecycle::raised::Lower;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, now};
 use crate::types::ReasonKind;
-use crate::types::{Failure, NodeName, Position, Timeline};
+use crate::types::{Failure, NodeName, Position, SenderState, Timeline, start_option};
 
 /// How long a postmaster may take to exit after its startup process has.
 const EXITING: Duration = Duration::from_secs(3);
@@ -52,12 +52,8 @@ enum Obstacle {
     GivesUpWal,
     /// The server has to be restarted for commits to wait for standbys.
     CommitsWouldNotWait,
-    /// The archive hangs. Before it ends recovery, PostgreSQL asks it once more for the next segment and for the next
-    /// timeline's history.
-    ArchiveHangs,
-    /// The server has exited with these words, and it used its archive. Half a file there is no error for a standby, and
-    /// becomes one at the end of recovery (`RestoreArchivedFile` in xlogarchive.c).
-    ExitedWithArchive(String),
+    /// The agent has not started the server, so it runs `restore_command` itself. It waits for that, or has exited.
+    UncheckedArchive,
     /// The server waits for its WAL receiver, which does not exit.
     ReceiverHangs,
     /// The server is on this timeline, but its recovery targets an abandoned one.
@@ -74,7 +70,7 @@ pub fn promote_standby(
     launched: &mut Launching,
     elected: &mut Option<Elected>,
 ) -> Result<Attempt, Failure> {
-    let obstacle = match obstacle_to_replay(cx, session, launched) {
+    let obstacle = match obstacle_to_replay(cx, session) {
         Some(obstacle) => obstacle,
         None => match elect_and_promote(cx, session, elected)? {
             Promotion::Done => return Ok(Attempt::Promoted),
@@ -84,8 +80,10 @@ pub fn promote_standby(
     log::debug!("the promotion needs a restart first: {obstacle:?}");
     match obstacle {
         Obstacle::GivesUpWal | Obstacle::CommitsWouldNotWait => relaunch::stop_for_relaunch(cx, launched)?,
-        Obstacle::ArchiveHangs => relaunch::leave_archive(cx, launched)?,
-        Obstacle::ExitedWithArchive(words) => relaunch::leave_archive_after_exit(launched, &words),
+        Obstacle::UncheckedArchive => {
+            relaunch::warn_of_unchecked_archive();
+            relaunch::stop_for_relaunch(cx, launched)?;
+        }
         Obstacle::ReceiverHangs => relaunch::leave_upstream(cx, launched)?,
         Obstacle::TargetsAbandoned(own) => relaunch::keep_to(cx, launched, own)?,
         Obstacle::LowerSettings(lower) => relaunch::raise(cx, launched, lower)?,
@@ -97,7 +95,7 @@ pub fn promote_standby(
 
 /// What keeps the server from replaying all the WAL within its reach. It is looked for before the election, which
 /// must count that WAL.
-fn obstacle_to_replay(cx: &Context, session: Option<&Session>, launched: &Launching) -> Option<Obstacle> {
+fn obstacle_to_replay(cx: &Context, session: Option<&Session>) -> Option<Obstacle> {
     let lower = lower_settings(cx, session);
     if !lower.is_empty() {
         return Some(Obstacle::LowerSettings(lower));
@@ -109,24 +107,21 @@ fn obstacle_to_replay(cx: &Context, session: Option<&Session>, launched: &Launch
         );
         return Some(Obstacle::GivesUpWal);
     }
-    // Going back to an archive that a promotion has just given up could repeat without end.
-    if launched.has_left_archive() {
-        return None;
-    }
     if let Some(own) = position_behind_unused_archive(cx, session) {
         log::warn!(
-            "the server was started without its archive, which works again and has WAL beyond {own}; restarting it \
-             with the archive"
+            "the server was started without its archive, which has WAL beyond {own}; restarting it with the archive"
         );
         return Some(Obstacle::GivesUpWal);
     }
     None
 }
 
-/// The server's position, if it was started without its archive, and the archive now works and has more WAL.
+/// The server's position, if it was started without its archive, and the archive has more WAL.
 fn position_behind_unused_archive(cx: &Context, session: Option<&Session>) -> Option<Position> {
     let session = session?;
-    if !overrides::runs_without_archive(cx) {
+    // A restart would not take back what `start_opts` says.
+    let is_wanted = start_option(&cx.request.parameters.start_opts, "restore_command").is_some();
+    if is_wanted || !overrides::runs_without_archive(cx) {
         return None;
     }
     let own = cx.positions().current_position(session)?;
@@ -180,9 +175,9 @@ fn promote_server(
     }
     // A promotion begun by an earlier, interrupted action may complete right now. Then this request fails, and only
     // the server's own answer counts.
-    let started_with = processes::overrides(cx.instance());
+    let runs_command_itself = processes::runs_restore_command_itself(cx.instance());
     let requested = processes::promote(cx.instance(), cx.deadline());
-    let promotion = unblock_until_promoted(cx, session, requested, stand_ins, started_with)?;
+    let promotion = unblock_until_promoted(cx, session, requested, stand_ins, runs_command_itself)?;
     if let Promotion::RestartFirst(obstacle) = promotion {
         return Ok(Promotion::RestartFirst(obstacle));
     }
@@ -287,10 +282,9 @@ fn unblock_until_promoted(
     session: Option<&Session>,
     requested: Result<(), Failure>,
     stand_ins: &[NodeName],
-    started_with: Option<Override>,
+    runs_command_itself: bool,
 ) -> Result<Promotion, Failure> {
     const WAITS_FOR: &str = "the server was asked to promote but is still in recovery";
-    let time = cx.deadline().remaining();
     let mut pace = Pace::up_to(Duration::from_millis(8));
     let mut watch = progress::watch_startup(cx.instance());
     let requested_at = Instant::now();
@@ -299,7 +293,10 @@ fn unblock_until_promoted(
         match is_promoted(cx, session) {
             Ok(true) => return Ok(Promotion::Done),
             Ok(false) => {}
-            Err(failure) => return after_losing_the_server(cx, started_with, failure).map(Promotion::RestartFirst),
+            Err(_) if has_exited(cx) && overrides::depends_on_archive(cx, runs_command_itself) => {
+                return Ok(Promotion::RestartFirst(Obstacle::UncheckedArchive));
+            }
+            Err(failure) => return Err(failure),
         }
         if let Err(failure) = &requested {
             return Err(failure.clone());
@@ -314,27 +311,19 @@ fn unblock_until_promoted(
         }
         recovery::terminate_blocking_clients(cx, session, watch.idle_for(), &mut looked_for_clients);
 
-        // A `restore_command` that times out is run again for each file, so it can use up the time without hanging.
-        let is_held_up = holds_up_promotion(requested_at.elapsed(), time, || progress::fetches_for(cx.instance()));
-        if is_held_up && overrides::may_leave_archive(cx) {
-            return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs));
+        if runs_command_itself && requested_at.elapsed() >= HELD_UP && overrides::waits_for_archive(cx) {
+            return Ok(Promotion::RestartFirst(Obstacle::UncheckedArchive));
         }
-        match overrides::archive_state(cx, watch.idle_for()) {
-            Archive::Hangs => return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs)),
-            Archive::Fetches => {}
-            Archive::Quiet => {
-                // Without a name server every standby is held up alike, so yielding to another would not help.
-                if is_held_by_receiver(cx, watch.idle_for()) {
-                    log::warn!(
-                        "the server was asked to promote but waits for its WAL receiver, which does not exit: it may \
-                         be resolving the host in primary_conninfo while no name server answers; restarting the \
-                         server without an upstream"
-                    );
-                    return Ok(Promotion::RestartFirst(Obstacle::ReceiverHangs));
-                }
-                yield_if_stuck(cx, &mut watch, stand_ins, WAITS_FOR)?;
-            }
+        // Without a name server every standby is held up alike, so yielding to another would not help.
+        if is_held_by_receiver(cx, watch.idle_for()) {
+            log::warn!(
+                "the server was asked to promote but waits for its WAL receiver, which does not exit: it may be \
+                 resolving the host in primary_conninfo while no name server answers; restarting the server without \
+                 an upstream"
+            );
+            return Ok(Promotion::RestartFirst(Obstacle::ReceiverHangs));
         }
+        yield_if_stuck(cx, &mut watch, stand_ins, WAITS_FOR)?;
 
         let has_time = pace.step(cx.deadline());
         if !has_time {
@@ -360,12 +349,8 @@ fn is_promoted(cx: &Context, session: Option<&Session>) -> Result<bool, Failure>
     }
 }
 
-/// A broken connection tells an administrator nothing, so a server that has exited gets its own last words.
-fn after_losing_the_server(
-    cx: &Context,
-    started_with: Option<Override>,
-    failure: Failure,
-) -> Result<Obstacle, Failure> {
+/// A server's clients lose their connections a moment before it is gone.
+fn has_exited(cx: &Context) -> bool {
     let (mut pace, time_limit) = (Pace::up_to(Duration::from_millis(20)), cx.deadline().at_most(EXITING));
     while processes::is_running(cx.instance()) {
         if !pace.step(time_limit) {

@@ -8,8 +8,8 @@ use crate::agent::steps::server::{overrides, stopping};
 use crate::agent::timer::Timer;
 use crate::cluster::state;
 use crate::instance::Session;
+use crate::instance::archive::restore_wal;
 use crate::instance::directories::restored;
-use crate::instance::files::settings;
 use crate::instance::server::{replay, upstream};
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::archive::{Before, FromArchive, Look, from_archive};
@@ -74,7 +74,7 @@ pub fn track_catch_up(cx: &Context, trouble: &Trouble, session: &Session, deadli
     if !matches!(trouble, Trouble::TooFarBehind { .. }) {
         return None;
     }
-    let look = upstream::recovery_from_archive(session, deadline);
+    let look = upstream::recovery_from_archive(session, has_command(cx, deadline), deadline);
     let look = look.map_err(|e| log::warn!("cannot check whether this standby has an archive: {e}")).ok()?;
     let is_paused = look.is_paused || replay::replay_waits_for_clients(cx.instance());
     track_progress(cx, trouble, Look { is_paused, ..look })
@@ -82,13 +82,16 @@ pub fn track_catch_up(cx: &Context, trouble: &Trouble, session: &Session, deadli
 
 /// Like [`track_catch_up`], for a standby that accepts no connections yet.
 pub fn track_recovery(cx: &Context, trouble: &Trouble, replayed: Lsn, deadline: Deadline) -> Option<Condition> {
-    let has_command = settings::read_one(cx.instance(), "restore_command", deadline).is_some();
-    track_progress(cx, trouble, Look { has_command, is_paused: false, replayed })
+    track_progress(cx, trouble, Look { has_command: has_command(cx, deadline), is_paused: false, replayed })
 }
 
-fn track_progress(cx: &Context, trouble: &Trouble, mut look: Look) -> Option<Condition> {
+/// In doubt it has, or a slow disk would have the standby cloned.
+fn has_command(cx: &Context, deadline: Deadline) -> bool {
+    restore_wal::configured(cx.instance(), deadline).is_none_or(|command| !command.is_empty())
+}
+
+fn track_progress(cx: &Context, trouble: &Trouble, look: Look) -> Option<Condition> {
     let without = overrides::runs_without_archive(cx);
-    look.has_command |= without;
     let note = cx.notes.load().rejoin.archive;
     let before = note.as_ref().map(|note| Before { replayed: Lsn(note.replayed), since: note.since.elapsed() });
     let verdict = from_archive(&look, before);

@@ -13,9 +13,7 @@ use crate::instance::process::{processes, progress};
 use crate::instance::server::{connect, upstream};
 use crate::instance::wal::{history_files, reach, timelines};
 use crate::instance::{Following, Session, position};
-use crate::policy::lifecycle::monitor::STANDSTILL;
-use crate::policy::lifecycle::overrides::{Archive, abandoned_timeline};
-use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::overrides::abandoned_timeline;
 use crate::policy::rejoin::standing::Trouble;
 use crate::policy::standby::lag::NEGLIGIBLE;
 use crate::policy::standby::remedy::{Comparison, Occasion, RemedyFacts};
@@ -95,7 +93,7 @@ pub(super) fn of_open_server<'a>(
         found.set_comparison(cx.comparison().of_running(session, &primary, deadline)?, &primary);
         found.facts.abandoned_target = abandoned_target(cx, session, &primary);
         found.facts.has_replayed = cx.positions().has_no_wal_left(session);
-        found.facts.archive_hangs = archive_hangs(cx);
+        found.facts.archive_hangs = overrides::waits_for_archive(cx);
     }
     if found.trouble.is_none() && (is_cut_off || matches!(stall, Some(Stall::Idle(_)))) {
         found.look_for_torn_record(cx, following);
@@ -130,7 +128,7 @@ pub(super) fn of_rejoined_server(cx: &Context, is_cut_off: bool) -> Result<Found
     if let Ok((end, replayed)) = reach::recovery_by_files(cx.instance(), deadline) {
         found.replayed = Some(replayed);
         found.set_comparison(cx.comparison().too_far_behind(&primary.primary, end, deadline)?, &primary);
-        found.facts.archive_hangs = archive_hangs(cx);
+        found.facts.archive_hangs = overrides::waits_for_archive(cx);
     }
     Ok(found)
 }
@@ -164,10 +162,4 @@ fn abandoned_target(cx: &Context, session: &Session, primary: &Record) -> Option
     let can_do_better =
         !processes::keeps_to(cx.instance(), wanted) && timelines::lineage_of(cx.instance(), wanted).is_ok();
     can_do_better.then_some(abandoned)
-}
-
-/// PostgreSQL tries the archive before it retries the primary.
-fn archive_hangs(cx: &Context) -> bool {
-    progress::fetches_for(cx.instance()).is_some_and(|running| running >= STANDSTILL)
-        && overrides::archive_state(cx, STALLED) == Archive::Hangs
 }

@@ -50,7 +50,7 @@ pub(super) fn run(
         log::warn!("cannot restart this standby, which does not follow: {why}");
         return Ok(None);
     }
-    log_cause(cx, cause, &found);
+    log_cause(cause, &found);
     if cause == Cause::Stalled {
         cx.notes.change(|notes| (notes.replay.restarted_at, notes.replay.progress) = (found.replayed, None));
     }
@@ -58,9 +58,8 @@ pub(super) fn run(
         Cause::MissingCheckpoint { own: target } | Cause::AbandonedTarget { wanted: target, .. } => {
             Launching::on_timeline(target)
         }
-        Cause::HangingArchive => Launching::without_archive(),
-        Cause::TornRecord => Launching::already_compared(cx),
-        Cause::Stalled | Cause::ObsoleteOverrides(_) => Launching::default(),
+        Cause::TornRecord => Launching::already_compared(),
+        Cause::Stalled | Cause::ObsoleteOverrides(_) | Cause::HangingArchive => Launching::default(),
     };
     stop(cx, occasion)?;
     if let (Cause::TornRecord, Some(lacking)) = (cause, found.lacking) {
@@ -69,7 +68,7 @@ pub(super) fn run(
     // Until the stop, its archive could deliver more of the old timeline.
     if let Some((own, primary)) = unpublished {
         launching = match cx.comparison().of_stopped(&primary) {
-            Ok(None) => Launching::already_compared(cx),
+            Ok(None) => Launching::already_compared(),
             Ok(Some(_)) | Err(_) => Launching::confined_to(own),
         };
     }
@@ -101,7 +100,7 @@ fn ask_primary(cx: &Context, found: &Found, own: Timeline) -> Result<Record, Fai
     Ok(primary_history::fetch(cx, primary, (system, own), deadline)?.record)
 }
 
-fn log_cause(cx: &Context, cause: Cause, found: &Found) {
+fn log_cause(cause: Cause, found: &Found) {
     let primary = found.primary.as_ref().map_or("the primary", |primary| primary.as_str());
     match cause {
         // The search for the checkpoint has named the foreign history file.
@@ -116,7 +115,7 @@ fn log_cause(cx: &Context, cause: Cause, found: &Found) {
         Cause::AbandonedTarget { abandoned, wanted } => log::warn!(
             "this standby may target the abandoned timeline {abandoned}; restarting it to follow timeline {wanted}"
         ),
-        Cause::HangingArchive => relaunch::warn_of_hanging_archive(cx),
+        Cause::HangingArchive => relaunch::warn_of_unchecked_archive(),
     }
 }
 

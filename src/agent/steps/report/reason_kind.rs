@@ -10,7 +10,11 @@ use crate::types::{Reason, ReasonKind};
 /// gets one only if its failure has a kind, since a failover may be waiting for its result.
 pub fn publish_for_failure(cx: &Context, action: Action, outcome: &Outcome) {
     let Err(failure) = outcome else { return };
-    let Some(kind) = failure.kind().or((action == Action::Start).then_some(ReasonKind::Other)) else { return };
+    // Only the advice after a failed promotion depends on that, and a failed monitor begins a failover.
+    let is_needed = |kind: &ReasonKind| *kind != ReasonKind::ServerExited || action == Action::Promote;
+    let Some(kind) = failure.kind().filter(is_needed).or((action == Action::Start).then_some(ReasonKind::Other)) else {
+        return;
+    };
     publish(cx, &Reason { kind, text: exit_reason(failure) });
 }
 

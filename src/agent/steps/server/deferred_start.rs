@@ -198,7 +198,7 @@ fn start_unless_waiting(cx: &Context, deferred: &DeferredStart, since: Timer) ->
 }
 
 fn start(cx: &Context, deferred: &DeferredStart) -> Result<(), Failure> {
-    let launching = if deferred.is_handed_over { Launching::after_handing_over() } else { relaunch::as_noted(cx) };
+    let launching = if deferred.is_handed_over { Launching::already_compared() } else { relaunch::as_noted(cx) };
     startup::launch_standby(cx, Check::Nothing, launching)
 }
 

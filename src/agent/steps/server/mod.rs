@@ -1,6 +1,7 @@
 //! Starting and stopping the local server.
 
 pub mod deferred_start;
+pub mod last_words;
 pub mod liveness;
 pub mod notes;
 pub mod overrides;

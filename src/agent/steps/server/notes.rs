@@ -42,8 +42,6 @@ impl ServerNotes {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RelaunchNote {
-    /// Its archive had hung.
-    pub(super) without_archive: bool,
     /// Its WAL receiver had hung.
     pub(super) without_upstream: bool,
     /// The timeline that it must stay on.

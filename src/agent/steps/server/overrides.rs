@@ -1,4 +1,4 @@
-//! The facts for a start with overrides of the configuration, and for giving up a server's archive.
+//! The facts for a start with overrides of the configuration.
 
 use std::time::Duration;
 
@@ -6,14 +6,14 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::{exclusion, lineage};
 use crate::cluster::reserved;
-use crate::instance::files::{control, settings};
+use crate::instance::archive::restore_wal;
+use crate::instance::files::{control, settings, signal_file};
 use crate::instance::process::{processes, progress};
 use crate::instance::wal::timelines;
+use crate::policy::archive::delivery::SILENT;
 use crate::policy::election::candidacy::objection;
 use crate::policy::election::records::Records;
-use crate::policy::lifecycle::overrides::{
-    Archive, COMMANDS, Override, archive_to_act_on, may_give_up_archive, misleading, second_try,
-};
+use crate::policy::lifecycle::overrides::{Override, misleading, second_try};
 use crate::policy::lifecycle::without_primary::{self, Absence, ArchiveUse, StandbyFacts, WalRelation};
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
@@ -102,26 +102,6 @@ fn archive_use(cx: &Context, deadline: Deadline) -> ArchiveUse {
     ArchiveUse::of(&read_settings(cx, &ArchiveUse::SETTINGS, deadline))
 }
 
-/// What the archive is doing for a startup process that has been idle this long.
-pub fn archive_state(cx: &Context, idle: Duration) -> Archive {
-    archive_to_act_on(idle, || progress::fetches_for(cx.instance()), || commands(cx))
-}
-
-/// Whether a server with these overrides runs a `restore_command`.
-pub fn uses_archive(cx: &Context, overrides: Option<Override>) -> bool {
-    let is_set = || commands(cx).get("restore_command").is_some_and(|command| !command.is_empty());
-    matches!(overrides, None | Some(Override::OnTimeline(_))) && is_set()
-}
-
-/// Whether the server can be restarted without its archive.
-pub fn may_leave_archive(cx: &Context) -> bool {
-    may_give_up_archive(&commands(cx))
-}
-
-fn commands(cx: &Context) -> Settings {
-    read_settings(cx, &COMMANDS, cx.deadline().at_most(QUESTIONS))
-}
-
 fn read_settings(cx: &Context, names: &[&str], deadline: Deadline) -> Settings {
     settings::read(cx.instance(), names, deadline).map_err(|e| log::warn!("{e}")).unwrap_or_default()
 }
@@ -129,4 +109,18 @@ fn read_settings(cx: &Context, names: &[&str], deadline: Deadline) -> Settings {
 /// Whether the running server was started without its archive.
 pub fn runs_without_archive(cx: &Context) -> bool {
     matches!(processes::overrides(cx.instance()), Some(Override::WithoutArchive(_)))
+}
+
+/// Whether a standby that `runs_command_itself` depends on an archive. Once `standby.signal` is gone, its recovery is over.
+pub fn depends_on_archive(cx: &Context, runs_command_itself: bool) -> bool {
+    let configured = || restore_wal::configured(cx.instance(), cx.deadline().at_most(QUESTIONS));
+    runs_command_itself
+        && signal_file::has_standby_signal(cx.instance())
+        && configured().is_some_and(|command| !command.is_empty())
+}
+
+/// Whether a standby that the agent has not started waits longer for its archive than the agent would let it.
+pub fn waits_for_archive(cx: &Context) -> bool {
+    progress::fetches_for(cx.instance()).is_some_and(|running| running >= SILENT)
+        && depends_on_archive(cx, processes::runs_restore_command_itself(cx.instance()))
 }

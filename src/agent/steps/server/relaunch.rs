@@ -1,4 +1,4 @@
-//! Restarting the server with different options: when its archive or WAL receiver hangs, its settings are too low, or it
+//! Restarting the server with different options: when its WAL receiver hangs, its settings are too low, or it
 //! targets an abandoned timeline, such as that of a primary that was lost at once, or of a manual promotion.
 //!
 //! PostgreSQL picks the latest timeline for which it finds a history file, in the archive too, and leaves it only for a
@@ -10,6 +10,7 @@ use super::notes::RelaunchNote;
 use super::{overrides, stopping};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
+use crate::instance::archive::restore_wal;
 use crate::instance::files::control;
 use crate::instance::process::{processes, progress, shutdown};
 use crate::instance::wal::{history_files, timelines};
@@ -31,8 +32,6 @@ pub struct Launching {
     pub(super) overrides: Option<Override>,
     /// It has already exited once.
     pub(super) again: bool,
-    /// Its archive hangs, or has made it exit.
-    without_archive: bool,
     /// Its WAL receiver hangs.
     pub(super) without_upstream: bool,
     /// Settings that are lower than the primary's; the server is started with the primary's values.
@@ -48,14 +47,10 @@ pub struct Launching {
 }
 
 impl Launching {
-    /// For the restart of the only primary after its clean shutdown.
-    pub fn after_handing_over() -> Launching {
+    /// For the restart of the only primary after its clean shutdown, or of a standby whose WAL leads to the primary's
+    /// timeline.
+    pub fn already_compared() -> Launching {
         Launching { is_compared: true, ..Launching::default() }
-    }
-
-    /// For the restart of a running standby whose WAL is known to lead to the primary's timeline.
-    pub fn already_compared(cx: &Context) -> Launching {
-        Launching { is_compared: true, without_archive: overrides::runs_without_archive(cx), ..Launching::default() }
     }
 
     /// For the restart of one whose WAL may go beyond the primary's fork. It stays as it is until a monitor repairs it.
@@ -69,16 +64,6 @@ impl Launching {
         Launching { overrides: Some(Override::OnTimeline(timeline)), ..Launching::default() }
     }
 
-    /// For the restart of one whose `restore_command` hangs.
-    pub fn without_archive() -> Launching {
-        Launching { without_archive: true, ..Launching::default() }
-    }
-
-    /// Whether this promotion, or the one before it, has given up the archive.
-    pub fn has_left_archive(&self) -> bool {
-        self.without_archive
-    }
-
     /// Logs which settings are too low, and raises them for the next launch.
     pub(super) fn note_raised(&mut self, lower: Vec<Lower>) {
         let why = in_words(&lower);
@@ -89,16 +74,11 @@ impl Launching {
         self.raised = lower;
     }
 
-    /// The command-line options for all overrides.
-    pub(super) fn options(&self) -> Vec<String> {
-        let overrides = self.overrides().map(Override::options).unwrap_or_default();
+    /// The command-line options for the archive and for all overrides. The last value of a setting wins.
+    pub(super) fn options(&self, cx: &Context) -> Vec<String> {
+        let overrides = self.overrides.map(Override::options).unwrap_or_default();
         let upstream = if self.without_upstream { without_upstream() } else { Vec::new() };
-        [overrides, upstream, raised::options(&self.raised)].concat()
-    }
-
-    /// The overrides, including that of a hanging archive.
-    pub(super) fn overrides(&self) -> Option<Override> {
-        if self.without_archive { Some(Override::without_archive(self.overrides)) } else { self.overrides }
+        [restore_wal::option(cx.instance()), overrides, upstream, raised::options(&self.raised)].concat()
     }
 }
 
@@ -133,7 +113,6 @@ pub fn as_noted(cx: &Context) -> Launching {
         |timeline: &Timeline| cx.timelines().own_timeline(cx.deadline().at_most(ONE_LOOK)).known() == Some(*timeline);
     Launching {
         overrides: note.timeline.map(Timeline).filter(is_there).map(Override::OnTimeline),
-        without_archive: note.without_archive,
         without_upstream: note.without_upstream,
         ..Launching::default()
     }
@@ -145,30 +124,15 @@ pub fn note_relaunch(cx: &Context, launching: &Launching) {
         Some(Override::OnTimeline(timeline)) => Some(timeline.0),
         _ => None,
     };
-    let (without_archive, without_upstream) = (launching.without_archive, launching.without_upstream);
+    let without_upstream = launching.without_upstream;
     cx.notes.change(|notes| {
-        notes.server.relaunch = Some(RelaunchNote { without_archive, without_upstream, timeline });
+        notes.server.relaunch = Some(RelaunchNote { without_upstream, timeline });
     });
 }
 
-/// Stops a server whose archive hangs, to be restarted without the archive.
-pub fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
-    warn_of_hanging_archive(cx);
-    launching.without_archive = true;
-    stop_for_relaunch(cx, launching)
-}
-
-/// Has a server that has exited with these `words` started again without its archive.
-pub fn leave_archive_after_exit(launching: &mut Launching, words: &str) {
-    log::warn!("the server exited during its promotion: {words}; starting it again without its archive");
-    (launching.without_archive, launching.server) = (true, None);
-}
-
-pub fn warn_of_hanging_archive(cx: &Context) {
-    let s = progress::fetches_for(cx.instance()).unwrap_or_default().as_secs();
+pub fn warn_of_unchecked_archive() {
     log::warn!(
-        "restore_command has not returned for {s} s and blocks the server; restarting the server without its \
-         archive; when the archive works again, restart the resource on this node"
+        "this server runs restore_command itself and is held up by it; restarting it, so that pgbaton runs that"
     );
 }
 

@@ -18,7 +18,6 @@ use crate::instance::process::{launch, progress, shutdown};
 use crate::instance::server::{loaded, observe};
 use crate::instance::wal::{first_segment, history_files};
 use crate::instance::{Session, restore, upgrade};
-use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
 use crate::survey::node::ONE_LOOK;
@@ -75,11 +74,6 @@ pub fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Re
         if found.state == State::Starting {
             let (since, watch) =
                 recovery.get_or_insert_with(|| (Instant::now(), progress::watch_recovery(cx.instance())));
-            if overrides::archive_state(cx, watch.idle_for()) == Archive::Hangs {
-                relaunch::leave_archive(cx, &mut launched)?;
-                recovery = None;
-                continue;
-            }
             if relaunch::leave_foreign_timeline(cx, &mut launched)? {
                 recovery = None;
                 continue;
@@ -106,7 +100,7 @@ fn finish_launch(cx: &Context, check: Check, launched: &Launching, session: Opti
     launched.server.iter().for_each(|_| configuration::note_started(cx));
     rejoin::marker::forget_rejoin(cx);
     cx.notes.forget_on(Event::Recovered);
-    let as_configured = launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
+    let as_configured = launched.server.is_some() && launched.overrides.is_none() && !launched.without_upstream;
     let unchecked = check == Check::Configuration && as_configured;
     if unchecked { checks::stop_if_misconfigured(cx, session) } else { Ok(()) }
 }
@@ -196,7 +190,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     cx.notes.change(|notes| notes.slots.forget_slot_name());
     let log = cx.instance().log_file().display();
     log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
-    let server = launch::spawn(cx.instance(), &launched.options());
+    let server = launch::spawn(cx.instance(), &launched.options(cx));
     launched.server = Some(server?);
     waiting
 }

@@ -109,7 +109,8 @@ fn change_everything(lab: &Lab) -> Verdict {
     let rule = "host postgres nobody 198.51.100.0/24 reject";
     says(lab, "srv3", &format!("pgbaton hba add --yes '{rule}'"), 0, &[])?;
     let all = "select current_setting('work_mem'), current_setting('max_connections'), current_setting('listen_addresses'), \
-               current_setting('restore_command'), (select count(*) from pg_hba_file_rules where address = '198.51.100.0')";
+               (select setting from pg_file_settings where name = 'restore_command' order by seqno desc limit 1), \
+               (select count(*) from pg_hba_file_rules where address = '198.51.100.0')";
     for node in lab.nodes() {
         let found = lab.sql(&node, all)?;
         demand(found == "64MB|150|*|/bin/false|1", format!("{node} has {found}"))?;
