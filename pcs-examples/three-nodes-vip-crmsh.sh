@@ -30,8 +30,8 @@ FENCE_OPTIONS=${FENCE_OPTIONS:-"ip=%n-ipmi username=admin lanplus=1"}
 if [ -z "${SKIP_SETUP:-}" ]; then
     # One list: up to crmsh 4.4.0 only the last -N counts.
     crm cluster init --yes -N "$NODES"
-    # With this token a node that is silent for 3.6 s is fenced; raise it where machines or networks stall.
-    crm corosync set totem.token "${TOKEN:-1000}"
+    # With this token a node that is silent for 8 s is fenced. Physical machines can take 1000, and clouds need 30000.
+    crm corosync set totem.token "${TOKEN:-3000}"
     crm corosync push
     crm corosync reload
 fi
@@ -90,6 +90,8 @@ order promote_then_vip Mandatory: pgsql-clone:promote pgsql-vip:start symmetrica
 order demote_then_no_vip Optional: pgsql-clone:demote pgsql-vip:stop symmetrical=false
 # Without quorum everything stops: a part of the cluster that is not the larger one must not write.
 property stonith-enabled=true no-quorum-policy=stop start-failure-is-fatal=false fence-reaction=${FENCE_REACTION:-panic}
+# Neither a lost DC nor a busy machine delays a failover. See pgbaton-setup(7).
+property transition-delay=50ms load-threshold=10000%
 # No resource moves back by itself. What failed, a start included, is tried again on its node; after five times the node is
 # left alone for a minute. Then the failures are forgotten: a node whose trouble is over (a full volume, for instance) comes
 # back by itself.

@@ -35,9 +35,8 @@ if [ -z "${SKIP_SETUP:-}" ]; then
         exit 1
     fi
     pcs host auth $NODES -u hacluster
-    # With this token a node that is silent for 3.6 s is fenced, instead of 8 s; raise it where machines or networks stall.
-    # For a cluster that exists: pcs cluster config update totem token=1000
-    pcs cluster setup "$CLUSTER" $NODES totem token="${TOKEN:-1000}"
+    # With this token a node that is silent for 8 s is fenced. Physical machines can take 1000, and clouds need 30000.
+    pcs cluster setup "$CLUSTER" $NODES totem token="${TOKEN:-3000}"
     # At boot, too: a fenced node comes back by itself, and the cluster after a loss of all power. Without this line somebody has to
     # type `pcs cluster start` on each node that has booted.
     pcs cluster enable --all
@@ -75,6 +74,9 @@ pcs -f "$cib" resource defaults update resource-stickiness=10
 # failures are forgotten: a node whose trouble is over (a full volume, for instance) comes back by itself.
 pcs -f "$cib" property set start-failure-is-fatal=false
 pcs -f "$cib" resource defaults update migration-threshold=5 failure-timeout=60s
+# Neither a lost DC nor a busy machine delays a failover. See pgbaton-setup(7).
+# Pacemaker takes milliseconds there, and pcs only with --force.
+pcs -f "$cib" property set --force transition-delay=50ms load-threshold=10000%
 
 for node in $NODES; do
     pcs -f "$cib" stonith create "fence_$node" "$FENCE_AGENT" ${FENCE_OPTIONS//%n/$node} ${script:+password_script="$script"} \

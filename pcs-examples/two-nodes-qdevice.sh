@@ -78,6 +78,9 @@ pcs -f "$cib" resource defaults update resource-stickiness=10
 # failures are forgotten: a node whose trouble is over (a full volume, for instance) comes back by itself.
 pcs -f "$cib" property set start-failure-is-fatal=false
 pcs -f "$cib" resource defaults update migration-threshold=5 failure-timeout=60s
+# Neither a lost DC nor a busy machine delays a failover. See pgbaton-setup(7).
+# Pacemaker takes milliseconds there, and pcs only with --force.
+pcs -f "$cib" property set --force transition-delay=50ms load-threshold=10000%
 
 for node in $NODES; do
     pcs -f "$cib" stonith create "fence_$node" "$FENCE_AGENT" ${FENCE_OPTIONS//%n/$node} ${script:+password_script="$script"} \

@@ -58,7 +58,7 @@ if [ -z "${SKIP_SETUP:-}" ]; then
         exit 1
     fi
     pcs host auth $NODES -u hacluster
-    pcs cluster setup "$CLUSTER" $NODES totem token="${TOKEN:-1000}"
+    pcs cluster setup "$CLUSTER" $NODES totem token="${TOKEN:-3000}"
     pcs cluster enable --all
     pcs cluster start --all --wait=60
 fi
@@ -97,6 +97,8 @@ cp "$cib" "$cib.before"
 # three-nodes-vip.sh gives the reasons for these.
 pcs -f "$cib" property set stonith-enabled=true no-quorum-policy=stop fence-reaction="${FENCE_REACTION:-panic}" \
     start-failure-is-fatal=false
+# Neither a lost DC nor a busy machine delays a failover. Pacemaker takes milliseconds there, and pcs only with --force.
+pcs -f "$cib" property set --force transition-delay=50ms load-threshold=10000%
 pcs -f "$cib" resource defaults update resource-stickiness=10 migration-threshold=5 failure-timeout=60s
 
 # Two nodes that lose each other both have quorum. The first one is fenced later, so that they do not fence each other.

@@ -6,6 +6,7 @@ use super::cib::Cib;
 use super::safety_records::write_permanent;
 use super::table::DRILL;
 use super::{ClusterError, bounded, complete};
+use crate::policy::setup::fence_timeouts::REBOOT_TIMEOUT;
 use crate::sys::{Deadline, Program};
 use crate::types::Element;
 use crate::types::{NodeName, pacemaker_timeout};
@@ -22,7 +23,9 @@ pub fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
     let limit = time("timeout").unwrap_or(FENCING).max(time("watchdog-timeout").unwrap_or_default() * 6 / 5);
     let order = ["--reboot", node.as_str(), "--timeout", &limit.as_secs().to_string()];
     // Pacemaker adds up the times of all levels, and ends the tool itself.
-    Program::new("stonith_admin").args(order).run(Deadline::after(limit * 10))?;
+    let of_devices = cib.root.all("nvpair").into_iter().filter(|pair| pair.get("name") == REBOOT_TIMEOUT);
+    let longest = of_devices.filter_map(|pair| pacemaker_timeout(pair.get("value"))).fold(limit, Duration::max);
+    Program::new("stonith_admin").args(order).run(Deadline::after(longest * 10))?;
     Ok(())
 }
 

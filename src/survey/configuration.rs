@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, address, promotion_history};
 use crate::policy::clients::address::Part;
 use crate::policy::doctor::facts::{Address, Configuration, Device, Run};
 use crate::policy::overview::definition::{Definition, Operation};
+use crate::policy::setup::speed::FOR_IPV6;
 use crate::types::Element;
 use crate::types::pacemaker_score;
 
@@ -31,7 +32,7 @@ pub(super) fn read(cib: &Cib, definition: &Definition) -> Configuration {
         default_timeout: index.get(&definition.resource).and_then(|primitive| index.default_timeout(primitive, None)),
         symmetrical_orders: symmetrical.map(id).collect(),
         mandatory_orders: mandatory.map(|order| (id(order), !order.get("score").is_empty())).collect(),
-        devices: root.all("primitive").into_iter().filter_map(|primitive| device(index, primitive)).collect(),
+        devices: root.all("primitive").into_iter().filter_map(|primitive| device(index, root, primitive)).collect(),
         runs: runs(root, &definition.resource),
         damaged: damaged(cib, &Cluster::new(&definition.resource)),
     }
@@ -62,8 +63,13 @@ fn addresses(index: &Index<'_>, cib: &Cib, of: &Definition) -> Vec<Address> {
     let after = |action| orders.iter().flat_map(|order| later(index, order, &of.clone, action)).collect::<HashSet<_>>();
     let (promotion, demotion, followers) = (after("promote"), after("demote"), HashSet::<_>::from_iter(&of.followers));
     let address = |Part { id, host, .. }| {
-        let outer = index.outermost(index.get(&id)?).get("id");
+        let primitive = index.get(&id)?;
+        let (outer, values) =
+            (index.outermost(primitive).get("id"), index.attributes(primitive, "instance_attributes"));
+        let is_ipv6 =
+            index.agent(primitive).get("type") == "IPaddr2" && host.as_ref().is_some_and(|ip| ip.contains(':'));
         Some(Address {
+            lacks_for_ipv6: FOR_IPV6.into_iter().filter(|name| is_ipv6 && !values.contains_key(*name)).collect(),
             ip: host.unwrap_or_default(),
             is_colocated: followers.contains(&id),
             after_promotion: promotion.contains(outer),
@@ -74,19 +80,32 @@ fn addresses(index: &Index<'_>, cib: &Cib, of: &Definition) -> Vec<Address> {
     address::all(cib).into_iter().filter(|part| part.kind.is_known()).filter_map(address).collect()
 }
 
-fn device<'a>(index: &Index<'a>, primitive: &'a Element) -> Option<Device> {
+fn device<'a>(index: &Index<'a>, root: &Element, primitive: &'a Element) -> Option<Device> {
     let agent = Some(index.agent(primitive)).filter(|it| it.get("class") == "stonith")?;
     let [mut values, meta] = ["instance_attributes", "meta_attributes"].map(|tag| index.attributes(primitive, tag));
     let (id, operations) = (primitive.get("id").to_owned(), index.operations(primitive));
     // The others hold passwords.
-    values.retain(|name, _| name.starts_with("pcmk_") || name == "delay" || name == "devices");
+    values
+        .retain(|name, _| name.starts_with("pcmk_") || ["delay", "devices", "power_timeout"].contains(&name.as_str()));
     let is_enabled = !meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"));
     is_enabled.then(|| Device {
+        agent: agent.get("type").to_owned(),
+        has_further_level: has_further_level(root, &id),
         id,
         values,
         is_watchdog: agent.get("type") == "fence_watchdog",
         is_monitored: operations.iter().any(Operation::is_monitor),
     })
+}
+
+/// Whether every node that it fences by a level has a later one.
+fn has_further_level(root: &Element, device: &str) -> bool {
+    let levels = root.all("fencing-level");
+    let target = |level: &Element| ["target", "target-pattern", "target-value"].map(|it| level.get(it).to_owned());
+    let number = |level: &Element| level.get("index").parse::<u32>().ok();
+    let is_followed = |own: &&Element| levels.iter().any(|it| target(it) == target(own) && number(it) > number(own));
+    let mut own = levels.iter().filter(|level| level.get("devices").split(',').any(|id| id == device)).peekable();
+    own.peek().is_some() && own.all(is_followed)
 }
 
 fn runs(root: &Element, resource: &str) -> Vec<Run> {

@@ -231,6 +231,7 @@ fn systemd(parameters: &Parameters, version: Option<u32>, deadline: Deadline) ->
         enabled: wanted.map(|path| file_name(&path)).collect(),
         masked: masked.map(|path| file_name(path)).collect(),
         created: created_at_boot(),
+        machine: super::machine::kind(deadline),
         pacemaker: shown.map(|text| variables(&text)).map_err(|error| error.to_string()),
     })
 }

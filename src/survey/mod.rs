@@ -13,6 +13,7 @@ mod failures;
 pub mod findings;
 pub mod hba;
 pub mod logs;
+pub mod machine;
 pub mod monitoring;
 pub mod next_start;
 pub mod node;

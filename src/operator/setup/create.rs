@@ -29,6 +29,7 @@ use crate::operator::turn::Reach;
 use crate::policy::clients::listening;
 use crate::policy::setup::commits::Commits;
 use crate::policy::setup::configuration::FOR_SEVERAL_HOSTS;
+use crate::policy::setup::sbd::detection;
 use crate::sys::Program;
 use crate::types::Element;
 use crate::types::{Conninfo, NodeName, SyncMode, listed};
@@ -247,7 +248,8 @@ fn new_among(nodes: &[NodeName], members: &[NodeName]) -> Vec<NodeName> {
 }
 
 fn circumstances(foundation: &Foundation) -> Circumstances<'_> {
-    Circumstances { races: foundation.means.races(), sbd: foundation.equipment().sbd, has_levels: true }
+    let (means, sbd) = (foundation.means, foundation.equipment().sbd);
+    Circumstances { races: means.races(), sbd, has_levels: true, detection: detection(means.token, means.nodes) }
 }
 
 /// For a cluster that has its database already, and may have run without any fencing.
@@ -424,7 +426,8 @@ impl<'a> Plan<'a> {
                 Some(_) => format!("pg-{}", self.first.name),
                 None => "pgcluster".to_owned(),
             };
-            self.stack.form(runner, cluster.as_ref().map_or(&default, NodeName::as_str), nodes)?;
+            let name = cluster.as_ref().map_or(default.as_str(), NodeName::as_str);
+            self.stack.form(runner, name, self.foundation.means.token, nodes)?;
             self.stack.equip(runner, nodes, self.foundation)?;
             self.stack.start(runner, nodes, self.foundation.equipment())?;
             self.members.clone_from(nodes);
@@ -438,6 +441,7 @@ impl<'a> Plan<'a> {
         for (name, value) in resources::PROPERTIES {
             resources::set_property(runner, &self.cib, name, value)?;
         }
+        resources::speed_up(runner, &self.cib)?;
         if self.foundation.sbd.is_none() && sbd.is_none() {
             resources::reset_when_fenced(runner, &self.cib)?;
         }

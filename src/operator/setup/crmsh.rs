@@ -99,6 +99,7 @@ fn reconfigure(runner: &Runner, text: &str, others: &[&NodeName]) -> Result<(), 
 pub(super) fn form(
     runner: &Runner,
     name: &str,
+    token: u32,
     here: &NodeName,
     nodes: &[NodeName],
     links: &Links,
@@ -111,14 +112,14 @@ pub(super) fn form(
     }
     disable_sbd(runner, here, here)?;
     runner.run("make Corosync's key", Call::of("corosync-keygen"))?;
-    write(runner, &corosync::new(name, transport, &nodes))
+    write(runner, &corosync::new(name, transport, token, &nodes))
 }
 
 /// Sets this node up, and makes the others like it.
 pub(super) fn equip(runner: &Runner, here: &NodeName, nodes: &[NodeName], wanted: &Foundation) -> Result<(), Error> {
     // In a dry run, the cluster may not have been formed.
     let unlinked: Vec<_> = nodes.iter().map(|node| (node.clone(), Vec::new())).collect();
-    let unformed = || corosync::new("pgcluster", "knet", &unlinked);
+    let unformed = || corosync::new("pgcluster", "knet", wanted.means.token, &unlinked);
     let file = read().or_else(|error| if runner.is_dry() { Ok(unformed()) } else { Err(error) })?;
     if let Some(host) = wanted.new_quorum_device() {
         certify(runner, host, corosync::name(&file))?;

@@ -1,16 +1,20 @@
 //! The fence devices of new nodes. No node gets an instance unless something can fence it.
 
+use std::time::Duration;
+
 use super::fence_password::{self, FencePassword};
-use super::machine::has_program;
-use super::resources::{self, Addition, RECOVERY, ban, monitored, set};
+use super::machine::{self, has_program};
+use super::resources::{self, Addition, RECOVERY, ban, monitored, set, slowly_monitored};
 use super::runner::{Call, Runner, soon};
 use super::{sbd, secrets};
 use crate::cluster::cib::Cib;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::report::secrets::is_secret;
-use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, missing_levels};
-use crate::sys::Program;
+use crate::policy::setup::corosync;
+use crate::policy::setup::fence_timeouts::{REBOOT_TIMEOUT, SLOW_MONITOR, is_slow, reboot_timeout};
+use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, detection, missing_levels};
+use crate::sys::{Deadline, Program};
 use crate::types::Element;
 use crate::types::{NodeName, excerpt, is_true, joined, listed};
 
@@ -71,6 +75,8 @@ pub(super) struct Circumstances<'a> {
     pub(super) sbd: Option<&'a sbd::Devices>,
     /// Whether it is to come after a node's own device.
     pub(super) has_levels: bool,
+    /// Corosync's token and consensus timeouts.
+    pub(super) detection: Duration,
 }
 
 impl<'a> Circumstances<'a> {
@@ -78,7 +84,13 @@ impl<'a> Circumstances<'a> {
     pub(super) fn as_in(cib: &Cib, races: bool, sbd: Option<&'a sbd::Devices>) -> Self {
         let has_device = devices(cib).iter().any(|it| it.is_sbd && it.is_usable);
         let fences = |sbd: &&sbd::Devices| if sbd.disks.is_empty() { has_watchdog_fencing(cib) } else { has_device };
-        Circumstances { races, sbd: sbd.filter(fences), has_levels: !cib.root.all("fencing-level").is_empty() }
+        let file = machine::corosync_conf();
+        Circumstances {
+            races,
+            sbd: sbd.filter(fences),
+            has_levels: !cib.root.all("fencing-level").is_empty(),
+            detection: detection(corosync::token(&file), corosync::nodes(&file).len() + 1),
+        }
     }
 }
 
@@ -165,6 +177,10 @@ impl Fence {
             if circumstances.races && !words.iter().any(|word| word.contains("delay")) {
                 options.insert("pcmk_delay_max".to_owned(), format!("{RACE_DELAY}s"));
             }
+            let has_further_level = circumstances.sbd.is_some() && circumstances.has_levels;
+            if let Some(seconds) = reboot_timeout(agent, &options, has_further_level, circumstances.detection) {
+                options.entry(REBOOT_TIMEOUT.to_owned()).or_insert(seconds.to_string());
+            }
             new.options.push((node.clone(), options));
         }
         new.addition("").check_ids(cib)?;
@@ -187,7 +203,7 @@ pub(super) fn add_device(addition: &mut Addition, id: &str, agent: &str, node: &
     let device = Element::new("primitive", &[("id", id), ("class", "stonith"), ("type", agent)])
         .with(set(id, "instance_attributes", parameters))
         .with(set(id, "meta_attributes", &RECOVERY))
-        .with(monitored(id, 60));
+        .with(if is_slow(agent) { slowly_monitored(id, 60, SLOW_MONITOR) } else { monitored(id, 60) });
     addition.resources.push(device);
     addition.constraints.push(ban(id, node));
 }
@@ -327,7 +343,9 @@ impl NewDevices {
             let input: String =
                 own.chain([("action", "monitor")]).flat_map(|(name, value)| [name, "=", value, "\n"]).collect();
             let secret = self.password.as_ref().map(|it| it.text.as_str());
-            let monitor = Call::in_path(&self.agent).secret_input(secret, |_| input.clone()).until(soon());
+            let limit =
+                if is_slow(&self.agent) { Deadline::after(Duration::from_secs(SLOW_MONITOR.into())) } else { soon() };
+            let monitor = Call::in_path(&self.agent).secret_input(secret, |_| input.clone()).until(limit);
             if let Err(why) = monitor.execute(runner.out) {
                 runner.invocation.refuse_if_interrupted()?;
                 return Err(refused(format!(

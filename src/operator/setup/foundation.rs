@@ -11,8 +11,8 @@ use crate::cluster::cib::Cib;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::output::Tone;
 use crate::policy::setup::corosync;
-use crate::policy::setup::sbd::Means;
-use crate::types::NodeName;
+use crate::policy::setup::sbd::{Means, detection};
+use crate::types::{NodeName, span};
 
 const QNETD_PORT: u16 = 5403;
 pub(super) const ODD: &str =
@@ -26,6 +26,9 @@ pub(super) struct Foundations {
     /// A further machine with corosync-qnetd, which breaks a tie
     #[arg(long, value_name = "HOST", value_parser = plain_name)]
     qdevice: Option<NodeName>,
+    /// Corosync's token timeout [default: 1000; virtual machines 3000, clouds 30000]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1000..=120_000))]
+    token: Option<u32>,
 }
 
 /// What was asked for, and has passed the checks.
@@ -60,7 +63,7 @@ impl Foundations {
         let (devices, file) = (self.sbd.devices()?, machine::corosync_conf());
         let mut means = Means {
             nodes: nodes.len(),
-            token: if file.is_empty() { corosync::TOKEN } else { corosync::token(&file) },
+            token: self.token(runner, &file, nodes.len())?,
             sbd: devices.as_ref().map(Devices::mode),
             watchdog: self.sbd.watchdog_timeout,
             has_fence_agent,
@@ -80,6 +83,27 @@ impl Foundations {
             runner.out.labelled(Tone::Plain, "note  ", &means.cost());
         }
         Ok(foundation)
+    }
+
+    /// That of the cluster whose configuration is `file`, or of the one that is to be formed.
+    fn token(&self, runner: &Runner, file: &str, nodes: usize) -> Result<u32, Error> {
+        let present = (!file.is_empty()).then(|| corosync::token(file));
+        match (present, self.token) {
+            (Some(present), Some(asked)) if present != asked => Err(refused(format!(
+                "the cluster exists with token={present}; leave out --token, or first run pcs cluster config update \
+                 totem token={asked}"
+            ))),
+            (Some(token), _) | (None, Some(token)) => Ok(token),
+            (None, None) => {
+                let machine = crate::survey::machine::kind(soon());
+                let (token, silence) = (machine.token(), span(detection(machine.token(), nodes)));
+                let note = format!(
+                    "token={token} suits {machine}: a node that is silent for {silence} is fenced; see --token"
+                );
+                runner.out.labelled(Tone::Plain, "note  ", &note);
+                Ok(token)
+            }
+        }
     }
 }
 

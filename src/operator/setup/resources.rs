@@ -12,6 +12,7 @@ use crate::ocf::ADVISED;
 use crate::operator::error::{Error, refused};
 use crate::policy::doctor::facts::Placement;
 use crate::policy::overview::moves::joining_ban_id;
+use crate::policy::setup::speed::{FOR_IPV6, FOR_SPEED};
 use crate::types::Element;
 use crate::types::NodeName;
 
@@ -112,6 +113,15 @@ pub(super) fn reset_when_fenced(runner: &Runner, cib: &Cib) -> Result<(), Error>
     set_property(runner, cib, name, value)
 }
 
+/// They apply to all resources, so a cluster that has others keeps its ways. An administrator's own choice stays too.
+pub(super) fn speed_up(runner: &Runner, cib: &Cib) -> Result<(), Error> {
+    if cib.root.all("primitive").iter().any(|it| it.get("class") != "stonith") {
+        return Ok(());
+    }
+    let mut unset = FOR_SPEED.iter().filter(|it| cib.property(it.name).is_none());
+    unset.try_for_each(|it| set_property(runner, cib, it.name, it.value))
+}
+
 /// With the ids that pcs would give.
 pub(super) fn set(owner: &str, tag: &str, pairs: &[(&str, impl AsRef<str>)]) -> Element {
     let id = format!("{owner}-{tag}");
@@ -125,6 +135,12 @@ fn operation(owner: &str, name: &str, interval: u32, timeout: u32) -> Element {
     let [id, interval, timeout] =
         [format!("{owner}-{name}-interval-{interval}s"), format!("{interval}s"), format!("{timeout}s")];
     Element::new("op", &[("id", &id), ("name", name), ("interval", &interval), ("timeout", &timeout)])
+}
+
+/// For a fence device whose monitor needs longer than others. Its start runs one too.
+pub(super) fn slowly_monitored(owner: &str, interval: u32, timeout: u32) -> Element {
+    let operations = [operation(owner, "monitor", interval, timeout), operation(owner, "start", 0, timeout)];
+    operations.into_iter().fold(Element::new("operations", &[]), Element::with)
 }
 
 pub(super) fn monitored(owner: &str, interval: u32) -> Element {
@@ -164,8 +180,10 @@ pub(super) fn database(name: &str, parameters: &[(&str, String)], layout: Layout
     let mut resources =
         vec![Element::new("clone", &[("id", clone)]).with(server).with(set(clone, "meta_attributes", &promotable))];
     resources.extend(layout.address().map(|address| {
+        let mut parameters = vec![("ip", address.to_string())];
+        parameters.extend(FOR_IPV6.iter().filter(|_| address.is_ipv6()).map(|name| (*name, "true".to_owned())));
         primitive(vip, "heartbeat", "IPaddr2")
-            .with(set(vip, "instance_attributes", &[("ip", address.to_string())]))
+            .with(set(vip, "instance_attributes", &parameters))
             .with(set(vip, "meta_attributes", &RECOVERY))
             .with(monitored(vip, 10))
     }));

@@ -10,6 +10,7 @@ use super::resources::{self, Addition, FENCE_REACTION, Layout, PROPERTIES};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::admission::{OWN_NETWORKS, Request, admit};
 use crate::policy::setup::configuration::{Encryption, conninfo, setting_line, unmet};
+use crate::policy::setup::speed::FOR_SPEED;
 use crate::types::NodeName;
 
 fn node() -> NodeName {
@@ -28,7 +29,13 @@ fn rules() -> String {
 }
 
 fn properties() -> String {
-    PROPERTIES.iter().chain([&FENCE_REACTION]).map(|(name, value)| format!("{name}={value}\n")).collect()
+    let for_speed = FOR_SPEED.map(|it| (it.name, it.value));
+    PROPERTIES
+        .iter()
+        .chain(&for_speed)
+        .chain([&FENCE_REACTION])
+        .map(|(name, value)| format!("{name}={value}\n"))
+        .collect()
 }
 
 fn device() -> String {

@@ -121,11 +121,11 @@ impl Sbd {
             let seconds = sbd.timeouts.watchdog;
             runner.warn(&format!("a change of paths must take less than {seconds} s; if not, give --watchdog-timeout"));
         }
-        if sbd.timeouts.start_delay < sbd.timeouts.wait {
-            let Timeouts { wait, start_delay, .. } = sbd.timeouts;
+        let (start_delay, needed) = (sbd.timeouts.start_delay, means.end_of_fencing());
+        if start_delay < needed {
             runner.warn(&format!(
                 "a node that boots quickly may be back before its fencing has ended; on each, set SBD_DELAY_START from \
-                 {start_delay} to over {wait}, and raise TimeoutStartSec of sbd.service above that"
+                 {start_delay} to {needed}, and raise TimeoutStartSec of sbd.service above that"
             ));
         }
         if sbd.devices.disks.len() == 2 {

@@ -11,7 +11,6 @@ use super::{crmsh, secrets};
 use crate::cluster::cib::Cib;
 use crate::cluster::{corosync, scheduler};
 use crate::operator::error::{Error, refused};
-use crate::policy::setup::corosync::TOKEN;
 use crate::sys::Program;
 use crate::types::{NodeName, listed};
 
@@ -143,13 +142,13 @@ impl Stack {
     }
 
     /// Forms a cluster, and does not start it.
-    pub(super) fn form(&self, runner: &Runner, name: &str, nodes: &[NodeName]) -> Result<(), Error> {
+    pub(super) fn form(&self, runner: &Runner, name: &str, token: u32, nodes: &[NodeName]) -> Result<(), Error> {
         if self.tool == Tool::Crmsh {
-            return crmsh::form(runner, name, &self.here, nodes, &self.links);
+            return crmsh::form(runner, name, token, &self.here, nodes, &self.links);
         }
         self.authenticate(runner, nodes)?;
         let setup = Call::of("pcs cluster setup").arg(name).args(nodes.iter().flat_map(|it| self.links.for_pcs(it)));
-        runner.run("form the cluster", setup.args(["totem", &format!("token={TOKEN}")]))
+        runner.run("form the cluster", setup.args(["totem", &format!("token={token}")]))
     }
 
     /// Gives a stopped cluster its quorum device and SBD, which starts only with Corosync.

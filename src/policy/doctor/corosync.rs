@@ -2,39 +2,69 @@
 
 use std::time::Duration;
 
-use super::facts::get;
+use super::facts::{Corosync, get};
 use super::fencing::before_a_quorum_device;
 use crate::policy::findings::cures::{set_meta, set_property};
 use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::finding::{Checked, FindingList, Skip, only_if};
 use crate::policy::overview::definition::Pairs;
-use crate::types::{pacemaker_interval, span};
+use crate::policy::setup::corosync::Machine;
+use crate::types::{is_true, pacemaker_interval, span};
 
-/// Corosync's default `token` from version 3.1 on, and the shortest that was tried, in milliseconds.
+/// Corosync's default `token` from version 3.1 on, in milliseconds.
 const DEFAULT_TOKEN: u32 = 3000;
-const SHORT_TOKEN: u32 = 1000;
 
-/// A node is given up after the token timeout and the consensus timeout. Both grow with the number of nodes.
+/// A node is given up after the token timeout and the consensus timeout. Both grow with the number of nodes. So they are
+/// what a lost node costs, and the longest stall that a healthy one survives.
 pub fn token(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
-    let keys = &facts.corosync.as_ref()?.keys;
+    let Corosync { keys, statistics, .. } = facts.corosync.as_ref()?;
     let number = |name| get(keys, name).parse::<u32>().ok();
     let timeouts = number("runtime.config.totem.token").zip(number("runtime.config.totem.consensus"));
     let (token, consensus) = timeouts.ok_or_else(|| Skip::Unknown("Corosync does not show its token".to_owned()))?;
     let configured = number("totem.token").unwrap_or(DEFAULT_TOKEN.min(token));
-    if configured > SHORT_TOKEN {
-        let short = token.saturating_sub(configured) + SHORT_TOKEN;
-        let cost = |token: u32, consensus: u32| span(Duration::from_millis(u64::from(token) + u64::from(consensus)));
-        let (now, then) = (cost(token, consensus), cost(short, short / 5 * 6));
-        // crmsh writes a fixed value, which would not follow the token.
-        let reset = if keys.contains_key("totem.consensus") { " consensus=" } else { "" };
-        findings
-            .note(format!(
-                "with token={configured} a lost node costs {now} before it is even fenced; with token={SHORT_TOKEN} \
-                 that is {then}, but a node that stalls for so long is fenced too"
-            ))
-            .cure(format!("pcs cluster config update totem token={SHORT_TOKEN}{reset}"));
+    let cost = |token: u32, consensus: u32| span(Duration::from_millis(u64::from(token) + u64::from(consensus)));
+    let cost_with = |other: u32| {
+        let token = token.saturating_sub(configured).saturating_add(other);
+        cost(token, (token / 5).saturating_mul(6))
+    };
+    let (now, stall) = (cost(token, consensus), statistics.as_ref().ok().and_then(longest_stall));
+    let for_stall = stall.map_or(0, |ms| ms.saturating_mul(2).div_ceil(1000).saturating_mul(1000));
+    let (finding, better) = match (stall, facts.systemd.as_ref().map(|systemd| systemd.machine)) {
+        (Some(ms), _) if for_stall > configured => {
+            let stall = span(Duration::from_millis(ms.into()));
+            (format!("Corosync has stalled here for {stall}, and a node that is silent for {now} is fenced"), for_stall)
+        }
+        // Google prescribes less than the other clouds.
+        (_, Ok(machine)) if configured < machine.token().min(20_000) => {
+            (format!("token={configured} is short for {machine}: a stall of {now} has it fenced"), machine.token())
+        }
+        // A token that somebody has set may be the cure for another node's stall.
+        (None, Ok(machine @ Machine::Physical))
+            if get(keys, "totem.token").is_empty() && configured > machine.token() =>
+        {
+            (
+                format!("with token={configured} a lost node costs {now}, and Corosync has not stalled here"),
+                machine.token(),
+            )
+        }
+        _ => return Ok(()),
+    };
+    // crmsh writes a fixed value, which would not follow the token.
+    let reset = if keys.contains_key("totem.consensus") { " consensus=" } else { "" };
+    let cure = format!("pcs cluster config update totem token={better}{reset}");
+    let finding = format!("{finding}; with token={better} a node is given up after {}", cost_with(better));
+    if is_true(facts.property("have-watchdog")) && better > configured {
+        findings.note(format!("{finding}; first lengthen SBD's delays, as under \"Timeouts\" in pgbaton-fencing(7)"));
+    } else {
+        findings.note(finding).cure(cure);
     }
     Ok(())
+}
+
+/// In milliseconds. Corosync records the last ten times that it was not scheduled for most of the token timeout.
+fn longest_stall(statistics: &Pairs) -> Option<u32> {
+    let delays = statistics.iter().filter(|(key, _)| key.starts_with("stats.schedmiss.") && key.ends_with(".delay"));
+    delays.filter_map(|(_, ms)| ms.split('.').next()?.parse().ok()).max()
 }
 
 pub fn two_nodes(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {

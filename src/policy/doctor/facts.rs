@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::policy::clients::pgbouncer::{Pause, Pooler};
 use crate::policy::overview::definition::Pairs;
+use crate::policy::setup::corosync::Machine;
 use crate::policy::silence::Silence;
 use crate::policy::site::facts::View;
 use crate::types::NodeName;
@@ -70,6 +71,8 @@ pub struct Address {
     pub after_promotion: bool,
     /// Whether it is ordered after the demotion.
     pub after_demotion: bool,
+    /// The parameters that it lacks as an IPaddr2 with an IPv6 address.
+    pub lacks_for_ipv6: Vec<&'static str>,
 }
 
 /// A fence device.
@@ -77,7 +80,11 @@ pub struct Address {
 pub struct Device {
     /// Its id.
     pub id: String,
-    /// Its parameters that begin with `pcmk_`, `delay` and `devices`.
+    /// Its agent.
+    pub agent: String,
+    /// Whether Pacemaker tries another level when it fails.
+    pub has_further_level: bool,
+    /// Its parameters that begin with `pcmk_`, and `delay`, `devices` and `power_timeout`.
     pub values: Pairs,
     /// Whether it is `fence_watchdog`, which only tells the nodes that have a watchdog.
     pub is_watchdog: bool,
@@ -151,6 +158,8 @@ pub struct Systemd {
     pub masked: Vec<String>,
     /// The paths that tmpfiles.d creates.
     pub created: Vec<String>,
+    /// What it runs on.
+    pub machine: Machine,
     /// Properties of `pacemaker.service`.
     pub pacemaker: Known<Pairs>,
 }

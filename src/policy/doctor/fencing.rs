@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use super::facts::{Device, get};
-use crate::policy::findings::cures::{add_operation, clean_up, set_property};
+use crate::policy::findings::cures::{add_operation, clean_up, set_parameter_of, set_property};
 use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::finding::{Checked, FindingList, Grade, Skip, only_if};
 use crate::policy::overview::definition::DRILLED;
 use crate::policy::overview::pacemaker::FailedAction;
+use crate::policy::setup::fence_timeouts::{OF_PACEMAKER, REBOOT_TIMEOUT, reboot_timeout};
 use crate::policy::setup::sbd::{LAST_REPORT, SBD_DEVICES, are_same_disks, wait_without_disks};
 use crate::types::{is_true, listed, pacemaker_timeout, span};
 
@@ -97,6 +98,31 @@ pub fn monitors(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
         if !status.others.iter().any(|(other, node)| other == id && node.is_some()) {
             findings.unchecked(format!("{id} is not started anywhere"));
         }
+    }
+    Ok(())
+}
+
+/// An administrator's own `pcmk_reboot_timeout` stays.
+pub fn timeouts(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    let general = pacemaker_timeout(facts.property(name_in_use(facts, "fencing-timeout", "stonith-timeout")));
+    let general = general.unwrap_or(Duration::from_secs(OF_PACEMAKER.into()));
+    let ms = |name| facts.corosync.as_ref().ok().and_then(|it| get(&it.keys, name).parse::<u32>().ok()).unwrap_or(0);
+    let [token, consensus] = ["runtime.config.totem.token", "runtime.config.totem.consensus"].map(ms).map(u64::from);
+    let detection = Duration::from_millis(token + consensus);
+    let is_sbd = |device: &Device| device.agent.ends_with("sbd") || device.is_watchdog;
+    for device in facts.configuration.devices.iter().filter(|it| !it.values.contains_key(REBOOT_TIMEOUT) && !is_sbd(it))
+    {
+        let Device { id, agent, values, has_further_level, .. } = device;
+        let Some(seconds) = reboot_timeout(agent, values, *has_further_level, detection) else { continue };
+        let (needed, has) = (Duration::from_secs(seconds.into()), span(general));
+        let finding = if *has_further_level && needed < general {
+            findings.note(format!("if {id} does not answer, the next fencing level is tried only after {has}"))
+        } else if needed > general {
+            findings.warn(format!("{id} gets {has} to fence, and {agent} may need longer"))
+        } else {
+            continue;
+        };
+        finding.cure(set_parameter_of(id, REBOOT_TIMEOUT, &seconds.to_string()));
     }
     Ok(())
 }

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use super::corosync::two_nodes;
 use super::facts::Address;
 use crate::policy::constraints;
-use crate::policy::findings::cures::{modify, set_meta, set_property};
+use crate::policy::findings::cures::{modify, set_meta, set_parameter_of, set_property};
 use crate::policy::findings::facts::ClusterFacts;
 use crate::policy::findings::finding::{Checked, FindingList, Grade, only_if};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
-use crate::types::Follow;
+use crate::policy::setup::speed::{FOR_SPEED, Property};
+use crate::types::{Follow, joined};
 use crate::types::{excerpt, for_shell, is_false, is_true, pacemaker_interval, pacemaker_score};
 
 pub fn clone(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
@@ -55,6 +56,24 @@ pub fn start_failure(facts: &ClusterFacts, findings: &mut FindingList) -> Checke
         findings
             .warn("start-failure-is-fatal is true: one failed start keeps a node and its WAL out of the cluster")
             .cure(set_property("start-failure-is-fatal", "false"));
+    }
+    Ok(())
+}
+
+/// An administrator's own choice stays.
+pub fn speed(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    for Property { name, value, cost } in FOR_SPEED.into_iter().filter(|it| facts.property(it.name).is_empty()) {
+        findings.note(format!("{name} is not set: {cost}")).cure(set_property(name, value));
+    }
+    for Address { id, lacks_for_ipv6, .. } in facts.configuration.addresses.iter().filter(|it| it.is_colocated) {
+        if !lacks_for_ipv6.is_empty() {
+            let names = lacks_for_ipv6.join(" and ");
+            findings
+                .note(format!(
+                    "the IPv6 address {id} lacks {names}, so each move takes 2 s longer; the cure restarts it"
+                ))
+                .cure(joined(lacks_for_ipv6.iter().map(|name| set_parameter_of(id, name, "true")), " && "));
+        }
     }
     Ok(())
 }

@@ -15,6 +15,7 @@ use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::overview::definition::{Move, Operation, Pairs, Pause};
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::sample::{changed, fail, node, preference, server, stop};
+use crate::policy::setup::corosync::Machine;
 use crate::policy::silence::Silence;
 use crate::policy::sync::zones::Zones;
 use crate::types::{HbaReport, Moment, Newer, Recorded, Role, Stored};
@@ -63,6 +64,8 @@ pub fn healthy() -> ClusterFacts {
     streaming[2].1 = refused("pg_hba.conf rejects replication connection");
     let device = Device {
         id: "fence".to_owned(),
+        agent: "fence_ipmilan".to_owned(),
+        has_further_level: false,
         values: pairs("pcmk_host_map=srv1:1,2;SRV2:3;srv3=4"),
         is_watchdog: false,
         is_monitored: true,
@@ -74,7 +77,9 @@ pub fn healthy() -> ClusterFacts {
             .map(|(it, s)| (it, Duration::from_secs(s)))
             .into(),
         configuration: Configuration {
-            properties: pairs("start-failure-is-fatal=false fence-reaction=panic"),
+            properties: pairs(
+                "start-failure-is-fatal=false fence-reaction=panic transition-delay=50ms load-threshold=400%",
+            ),
             default_timeout: Some("5min".to_owned()),
             devices: vec![device],
             ..Configuration::default()
@@ -127,6 +132,7 @@ fn healthy_systemd() -> Systemd {
     Systemd {
         instance_unit: None,
         version: Some(17),
+        machine: Machine::Physical,
         enabled: ["pacemaker.service", "postgresql.service", "postgresql-16.service"].map(str::to_owned).into(),
         masked: vec!["postgresql.service".to_owned()],
         created: vec!["/run/postgresql".to_owned()],
@@ -229,6 +235,13 @@ const FAULTS: &[Case] = &[
     ("promoted by hand", |it| it.overview.status.members[0].role = Some(Role::Standby)),
     ("fence_watchdog", |it| it.configuration.devices[0].is_watchdog = true),
     ("made by create", |it| it.configuration.devices[0].id = "sbd_srv1".to_owned()),
+    ("in Azure", |it| it.configuration.devices[0].agent = "fence_azure_arm".to_owned()),
+    ("first level", |it| it.configuration.devices[0].has_further_level = true),
+    ("virtual", |it| it.systemd.as_mut().unwrap().machine = Machine::Virtual),
+    ("slow IPv6", |it| {
+        let address = address(it, "2001:db8::1");
+        (address.is_colocated, address.lacks_for_ipv6) = (true, vec!["nodad", "arp_bg"]);
+    }),
     ("softdog", |it| it.has_softdog = true),
     ("srv2 never drilled", |it| it.overview.status.members[1].attributes.clear()),
     ("failure", |it| fail(&mut it.overview, "no space")),
@@ -321,7 +334,8 @@ fn what_was_not_seen_is_never_ok() {
     }
     let by_configuration = "maintenance constraints pgbouncer-paused unfinished-change fencing record \
                             parameters scheduled sync-standbys clone monitors timeouts reload-timeout \
-                            start-failure thresholds pacemaker-versions address-managed address-order fence-devices fence-reaction";
+                            start-failure thresholds speed pacemaker-versions address-managed address-order fence-devices \
+ fence-timeouts fence-reaction";
     assert_eq!(with_grade(&facts, |grade| grade == Grade::Ok).join(" "), by_configuration);
 }
 

@@ -48,7 +48,11 @@ pub fn set_meta(id: &str, name: &str, value: &str) -> String {
 }
 
 pub fn set_parameter(facts: &ClusterFacts, name: &str, value: &str) -> String {
-    format!("crm_resource -r {} --set-parameter {name} --parameter-value {value}", facts.resource())
+    set_parameter_of(facts.resource(), name, value)
+}
+
+pub fn set_parameter_of(id: &str, name: &str, value: &str) -> String {
+    format!("crm_resource -r {} --set-parameter {name} --parameter-value {value}", for_shell(id))
 }
 
 pub fn set_property(name: &str, value: &str) -> String {

@@ -1,9 +1,39 @@
 //! The node list of `corosync.conf`, where pcs is not there to maintain it. Corosync takes one statement per line.
 
+use std::fmt;
+
 use crate::types::NodeName;
 
-/// See "Corosync" in docs/setup.md.
-pub const TOKEN: u32 = 1000;
+/// What a node runs on. A node that stalls for the token and consensus timeouts is fenced like a dead one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Machine {
+    Physical,
+    /// It stalls for snapshots, migrations and busy neighbours.
+    Virtual,
+    /// Its host is also maintained while it runs.
+    Cloud,
+}
+
+impl Machine {
+    /// In milliseconds: the shortest that is tested, Corosync's default, and the longest that the clouds prescribe.
+    pub fn token(self) -> u32 {
+        match self {
+            Machine::Physical => 1000,
+            Machine::Virtual => 3000,
+            Machine::Cloud => 30_000,
+        }
+    }
+}
+
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Machine::Physical => "a physical machine",
+            Machine::Virtual => "a virtual machine",
+            Machine::Cloud => "a cloud's machine",
+        })
+    }
+}
 
 /// Kronosnet numbers its links from 0 to 7.
 pub const MOST_FURTHER_LINKS: usize = 7;
@@ -15,9 +45,9 @@ pub fn transport(version: &str) -> &'static str {
 }
 
 /// What `pcs cluster setup` would write.
-pub fn new(cluster: &str, transport: &str, nodes: &[(NodeName, Vec<String>)]) -> String {
+pub fn new(cluster: &str, transport: &str, token: u32, nodes: &[(NodeName, Vec<String>)]) -> String {
     let empty = format!(
-        "totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: {transport}\n    token: {TOKEN}\n    \
+        "totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: {transport}\n    token: {token}\n    \
          crypto_cipher: aes256\n    crypto_hash: sha256\n}}\nnodelist {{\n}}\n\
          quorum {{\n    provider: corosync_votequorum\n}}\nlogging {{\n    to_syslog: yes\n}}\n"
     );
@@ -171,7 +201,7 @@ mod tests {
     #[test]
     fn the_key_is_shared_only_if_corosync_authenticates_by_it() {
         for (file, expected) in [
-            (new("c", "knet", &[]).as_str(), true),
+            (new("c", "knet", 1000, &[]).as_str(), true),
             ("totem {\n secauth: on\n}", true),
             ("totem {\n secauth: on\n crypto_hash: none\n}", false),
             ("totem {\n crypto_hash: sha1\n keyfile: /etc/other\n}", false),
@@ -182,13 +212,13 @@ mod tests {
     }
 
     fn of(nodes: &[NodeName]) -> String {
-        new("a", "knet", &nodes.iter().map(|node| (node.clone(), Vec::new())).collect::<Vec<_>>())
+        new("a", "knet", 1000, &nodes.iter().map(|node| (node.clone(), Vec::new())).collect::<Vec<_>>())
     }
 
     #[test]
     fn a_new_node_gets_the_links_that_the_others_have() {
         let [one, two]: [NodeName; 2] = ["srv1", "srv2"].map(|name| name.parse().unwrap());
-        let file = new("a", "knet", &[(one, vec!["srv1-b".to_owned()])]);
+        let file = new("a", "knet", 1000, &[(one, vec!["srv1-b".to_owned()])]);
         assert!(file.contains("ring1_addr: srv1-b\n") && further_links(&file) == 1, "{file}");
         let file = with(&file.replace("ring1", "ring3"), &two, &["srv2-b".to_owned()]);
         assert!(file.contains("ring0_addr: srv2\n        ring3_addr: srv2-b\n"), "{file}");
@@ -212,7 +242,7 @@ mod tests {
     #[test]
     fn corosync_2_gets_unicast_too() {
         assert_eq!(transport("Corosync Cluster Engine, version '3.1.7'\nCopyright (c) 2006-2021"), "knet");
-        let file = new("a", transport("Corosync Cluster Engine, version '2.4.6'"), &[]);
+        let file = new("a", transport("Corosync Cluster Engine, version '2.4.6'"), 1000, &[]);
         assert!(file.contains("transport: udpu") && is_plain(&file));
     }
 

@@ -5,6 +5,8 @@ pub mod commits;
 pub mod configuration;
 pub mod corosync;
 pub mod duties;
+pub mod fence_timeouts;
 pub mod membership;
 pub mod patroni;
 pub mod sbd;
+pub mod speed;

@@ -61,6 +61,12 @@ pub fn wait_without_disks(watchdog: u64) -> u64 {
     (2 * watchdog).max(LAST_REPORT + watchdog + MARGIN)
 }
 
+/// Corosync's token and consensus timeouts.
+pub fn detection(token: u32, nodes: usize) -> Duration {
+    let token = u64::from(token) + 650 * (nodes as u64).saturating_sub(2);
+    Duration::from_millis(token * 11 / 5)
+}
+
 impl Means {
     /// Two nodes that are cut apart both keep quorum, and would fence each other at once.
     pub fn races(self) -> bool {
@@ -88,20 +94,19 @@ impl Means {
         Ok(())
     }
 
-    /// Corosync's token and consensus timeouts.
-    fn detection(self) -> Duration {
-        let token = u64::from(self.token) + 650 * (self.nodes as u64).saturating_sub(2);
-        Duration::from_millis(token * 11 / 5)
-    }
-
     fn race_delay(self) -> u64 {
         if self.races() { RACE_DELAY } else { 0 }
+    }
+
+    /// The seconds after which a lost node's fencing has ended. [`Timeouts::start_delay`] may be less.
+    pub fn end_of_fencing(self) -> u64 {
+        detection(self.token, self.nodes).as_secs() + 1 + self.timeouts().wait + self.race_delay()
     }
 
     pub fn timeouts(self) -> Timeouts {
         let watchdog = self.watchdog.unwrap_or(if self.has_quorum_device { BESIDE_QUORUM_DEVICE } else { WATCHDOG });
         let wait = if self.sbd == Some(Mode::Watchdog) { wait_without_disks(watchdog) } else { 2 * watchdog };
-        let detection = self.detection().as_secs() + 1;
+        let detection = detection(self.token, self.nodes).as_secs() + 1;
         Timeouts {
             watchdog,
             wait,
@@ -112,7 +117,7 @@ impl Means {
 
     /// What the loss of the primary's node will cost.
     pub fn cost(self) -> String {
-        let (detection, wait) = (self.detection(), self.timeouts().wait);
+        let (detection, wait) = (detection(self.token, self.nodes), self.timeouts().wait);
         let mut parts = vec![format!("{} until Corosync gives it up", span(detection))];
         if self.has_quorum_device {
             parts.push("some seconds for the quorum device's vote".to_owned());

@@ -20,7 +20,7 @@ pub(crate) const NETWORK_CIDR: &str = "192.0.2.0/24";
 /// In the place of an example's name: no other scenario takes such a lab for its own.
 pub(crate) const BARE: &str = "bare";
 pub(crate) const PGBATON: &str = "ocf:pgbaton:postgresql";
-/// What `pgbaton create` and the examples set.
+/// What `pgbaton create` gives to physical machines.
 const TOKEN: u64 = 1000;
 /// Debian 13.
 const USUAL_SUITE: &str = "trixie";

@@ -76,7 +76,6 @@ pub(super) fn address_stopped_after_the_promotion(lab: &Lab) -> Verdict {
 /// The shutdown gives a standby up, so the election may need the demoted server's WAL.
 pub(super) fn slow_address_and_a_silent_standby(lab: &Lab) -> Verdict {
     // One action at a time would put the election behind the address's stop anyway.
-    lab.set_property("load-threshold", "10000%")?;
     let [_, next, silent] = &lab.cast()?;
     let (client, _slow) = (lab.waiting_client()?, lab.slow_address("stop", Duration::from_secs(10))?);
     let writing = lab.writing_client()?;

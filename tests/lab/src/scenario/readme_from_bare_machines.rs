@@ -182,8 +182,11 @@ fn ask_the_doctor(lab: &Lab) -> Result<()> {
     for node in NODES {
         lab.expect(node, &format!("pgbaton {DOCTOR} --strict --ignore durations"), &[0])?;
     }
-    lab.expect("srv1", "pcs cluster config update totem token=5000 consensus=7000", &[0])?;
-    lab.cure("srv1", &["note token with token=5000 a lost node costs 12 s"])
+    if !super::setup::is_virtual(lab)? {
+        return Ok(());
+    }
+    lab.expect("srv1", "pcs cluster config update totem token=2000 consensus=7000", &[0])?;
+    lab.cure("srv1", &["note token token=2000 is short for a virtual machine"])
 }
 
 #[cfg(test)]

@@ -49,6 +49,11 @@ pub(super) fn examples<const COUNT: usize>(page: &'static str, heading: &str) ->
     all.try_into().or_else(|_| unexpected(format!("'{heading}' should have {COUNT} examples")))
 }
 
+/// Whether `create` gives this machine's clusters the longer token.
+pub(super) fn is_virtual(lab: &Lab) -> Result<bool> {
+    Ok(lab.type_in("srv1", "systemd-detect-virt --vm")?.stdout.trim() != "none")
+}
+
 /// The lab as if it had only these nodes.
 pub(super) fn only(lab: &Lab, nodes: &[&str]) -> Lab {
     let mut part = lab.clone();

@@ -112,7 +112,9 @@ impl Board {
         if self.plan.witness().is_some() {
             return SELF_TEST_BESIDE_DEVICE;
         }
-        let token = self.plan.token + TOKEN_COEFFICIENT * self.plan.cluster_nodes().skip(2).count() as u64;
+        // On bare machines `create` chooses the token, and a virtual machine's is the longest that it finds here.
+        let base = if self.plan.is_bare() { self.plan.token.max(3000) } else { self.plan.token };
+        let token = base + TOKEN_COEFFICIENT * self.plan.cluster_nodes().skip(2).count() as u64;
         let consensus = token * 6 / 5;
         Duration::from_millis(token + consensus) + wait::MARGIN
     }

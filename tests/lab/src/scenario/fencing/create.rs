@@ -9,7 +9,7 @@ use crate::node::sbd::SHARED_DISKS;
 use crate::scenario::Verdict;
 use crate::scenario::readme_from_bare_machines::{MAJOR, blocks, install, let_the_client_in, readme, type_in};
 use crate::scenario::setup::{
-    FENCE, FIVE, SSH, assert_is_well, everywhere, examples, install_packages, kill_at, only, says,
+    FENCE, FIVE, SSH, assert_is_well, everywhere, examples, install_packages, is_virtual, kill_at, only, says,
 };
 
 pub(crate) const FOUR: &[&str] = &["srv1", "srv2", "srv3", "srv4"];
@@ -43,13 +43,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
     type_in(three, create, "")?;
     begin_to_serve(three)?;
     let settings = "grep ^SBD /etc/default/sbd; crm_attribute -Gq -n stonith-watchdog-timeout; corosync-quorumtool -s";
-    says(
-        three,
-        "srv2",
-        settings,
-        0,
-        &["SBD_DELAY_START=18", "SBD_WATCHDOG_TIMEOUT=5 14", "Flags: Quorate Membership"],
-    )?;
+    says(three, "srv2", settings, 0, &[start_delay(four)?, "SBD_WATCHDOG_TIMEOUT=5 14", "Flags: Quorate Membership"])?;
 
     let boots = four.boots();
     install_packages(&only(four, &["srv4"]), "postgresql pcs sbd")?;
@@ -57,7 +51,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
     says(four, "srv2", "pgbaton node add srv4", 0, &[])?;
     four.flush_disks();
     says(four, "srv1", "corosync-quorumtool -s", 0, &["AutoTieBreaker"])?;
-    says(four, "srv4", "grep ^SBD /etc/default/sbd; pgrep -c sbd", 0, &["SBD_DELAY_START=18", "-n srv4"])?;
+    says(four, "srv4", "grep ^SBD /etc/default/sbd; pgrep -c sbd", 0, &[start_delay(four)?, "-n srv4"])?;
     four.wait_until_all_in_sync(Rule::Any(1))?;
     four.assert_nobody_fenced(&boots)?;
     let client = busy_client(four)?;
@@ -91,7 +85,8 @@ pub(crate) fn with_a_shared_disk(lab: &Lab) -> Verdict {
         let line = format!("{fill}\n{unchanged}\n[ \"$sum\" = \"$(cat {disk} {used} | md5sum)\" ] && exit $code");
         says(lab, "srv1", &line, 107, &[cause])?;
     }
-    says(lab, "srv1", &with(&format!("{disk} --dry-run")), 0, &["will cost at least 12 s", "pcs stonith sbd enable"])?;
+    let cost = if is_virtual(lab)? { "will cost at least 17 s" } else { "will cost at least 12 s" };
+    says(lab, "srv1", &with(&format!("{disk} --dry-run")), 0, &[cost, "pcs stonith sbd enable"])?;
     kill_at(lab, "srv1", &with(disk), "enable SBD")?;
     says(lab, "srv1", &with(disk), 64, &["add --yes"])?;
     type_in(lab, &format!("{create} --yes"), "")?;
@@ -185,4 +180,8 @@ pub(crate) fn with_crmsh(all: &Lab) -> Verdict {
     assert_is_well(three)?;
     three.wait_until_all_in_sync(Rule::Any(1))?;
     fall_back_on_sbd(three)
+}
+
+fn start_delay(lab: &Lab) -> crate::error::Result<&'static str> {
+    Ok(if is_virtual(lab)? { "SBD_DELAY_START=23" } else { "SBD_DELAY_START=18" })
 }
