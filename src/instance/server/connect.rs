@@ -156,14 +156,21 @@ pub(super) fn run_statements(
         // Such a login would wait for the same lock, and keep a WAL sender.
         Err(refusal) if locked::earlier_login(instance, &instance.parameters.pgdatabase).is_some() => Err(refusal),
         Err(refusal @ SqlError::Refused(_)) => {
-            let Some(psql) = psql(instance, deadline) else { return Err(refusal) };
-            let text = psql.args(statements.iter().flat_map(|statement| ["-c", statement])).run(deadline);
-            let both =
-                |error: ProgramError| SqlError::Broken(format!("{refusal}; as a replication connection: {error}"));
-            Ok(Row::all_printed(&text.map_err(both)?))
+            let Some(answer) = by_replication(instance, statements, deadline) else { return Err(refusal) };
+            answer.map_err(|error| SqlError::Broken(format!("{refusal}; as a replication connection: {error}")))
         }
         Err(error) => Err(error),
     }
+}
+
+/// Runs statements on a replication connection alone. `None` if none is tried.
+pub(super) fn by_replication(
+    instance: &Instance,
+    statements: &[&str],
+    deadline: Deadline,
+) -> Option<Result<Vec<Row>, ProgramError>> {
+    let psql = psql(instance, deadline)?.args(statements.iter().flat_map(|statement| ["-c", statement]));
+    Some(psql.run(deadline).map(|text| Row::all_printed(&text)))
 }
 
 /// `None` unless the address is sure to be this instance's.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use super::connect::run_statements;
+use super::connect::by_replication;
 use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use crate::instance::Instance;
+use crate::instance::process::marks::{self, Mark};
 use crate::instance::process::shutdown::Decoding;
 use crate::instance::wal::segments::parse_segment_name;
 use crate::policy::standby::lag::ReplayLags;
@@ -74,9 +75,14 @@ pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlErro
     read_sending(&session.query(QUERY, deadline)?)
 }
 
-/// Like [`sending`], for a primary that may have no connection left for a session.
+/// Like [`sending`], for a primary that has just refused a session. It tries no further one, which could take the rest of
+/// a monitor's time, and nothing at all while logins wait for a lock.
 pub fn sending_without_session(instance: &Instance, deadline: Deadline) -> Result<Sending, SqlError> {
-    read_sending(&run_statements(instance, &[QUERY], deadline)?)
+    let is_worth_it = !deadline.has_passed() && !marks::is_on(Mark::Locked, instance);
+    match is_worth_it.then(|| by_replication(instance, &[QUERY], deadline)).flatten() {
+        Some(rows) => read_sending(&rows.map_err(|error| SqlError::Broken(error.to_string()))?),
+        None => Err(SqlError::Broken("no replication connection was tried".to_owned())),
+    }
 }
 
 /// Whether a clean shutdown proves that each receiver has all WAL. From PostgreSQL 19 on, a setting can end that wait.
