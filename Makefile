@@ -25,8 +25,9 @@
 ##   campaign-commands  random commands in a row, at once and beside faults: SEED, COMMANDS, SYNC, PGBOUNCER
 ##   campaign-sites   random faults, swaps and activations of two sites: SEED, FAULTS
 ##   campaign-lasting faults that stay, and only the advice of status: SEED, FAULTS on each of three clusters
+##   campaign-optional  a broken archive, a full /run and the like, and then a failover or a switchover: SEED, FAULTS
 ##   bench            pgbaton beside two other agents, Patroni and Pacemaker alone; EARLIER=COMMIT
-##                    adds that version, SYNC=on adds sync=on, GOALS=1 runs only goals and charts
+##                    adds that version, SYNC=off adds sync=off, GOALS=1 runs only goals and charts
 ##
 ## Trying it (root, Debian; see tests/lab/README.md)
 ##   demo             a switchover and a failover of a real cluster, while a client writes
@@ -176,6 +177,7 @@ lab-campaigns:
 	@$(MAKE) --no-print-directory campaign-commands SEED=51 SYNC=on PGBOUNCER=1
 	@$(MAKE) --no-print-directory campaign-commands SEED=52 SYNC=off
 	@$(MAKE) --no-print-directory campaign-sites SEED=1 FAULTS=30
+	@$(MAKE) --no-print-directory campaign-optional SEED=1
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
 	@LAB_DISKS=xfs $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SBD=1 SYNC=on SEED=46 FAULTS=20 MINUTES=
 
@@ -290,6 +292,13 @@ campaign-lasting: lab-ready
 	@status=0; export LAB_SEED=$(or $(SEED),$$(date +%s)); echo "lasting faults with seed $$LAB_SEED"; \
 		for round in $$(seq 0 $$(($(or $(FAULTS),16) - 1))); do echo "LAB_ROUND=$$round"; \
 			LAB_ROUND=$$round $(LAB) scenario --install $(DEB) $(CLUSTERS:%=lasting_fault_of_%) || status=1; \
+		done; $(LAB) down; exit $$status
+
+.PHONY: campaign-optional
+campaign-optional: lab-ready
+	@status=0; export LAB_SEED=$(or $(SEED),$$(date +%s)); echo "optional faults with seed $$LAB_SEED"; \
+		for round in $$(seq 0 $$(($(or $(FAULTS),30) - 1))); do echo "LAB_ROUND=$$round"; \
+			LAB_ROUND=$$round $(LAB) scenario --install $(DEB) optional_fault || status=1; \
 		done; $(LAB) down; exit $$status
 
 # The previous release. The scenarios that upgrade begin with it; only they need git's history. It is built once, and

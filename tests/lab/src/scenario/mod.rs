@@ -22,6 +22,7 @@ mod fencing;
 mod gone_for_good;
 mod guide;
 mod installed_by_cargo;
+mod ipv6_address;
 mod journal;
 mod layouts;
 mod life_of_a_large_database;
@@ -32,6 +33,7 @@ mod moving_in_from_patroni_4;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
 mod operator;
+mod optional_faults;
 mod power_cuts;
 mod power_loss_of_a_standbys_node;
 mod power_loss_of_all_after_a_failover;
@@ -715,6 +717,8 @@ pub(crate) const ALL: &[Scenario] = &[
     on_two_nodes("lasting_fault_of_two", gone_for_good::drawn::round),
     with_quorum_device("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round),
     with_systemd("lasting_fault_of_three", gone_for_good::drawn::round),
+    scenario("optional_fault", optional_faults::round),
+    on_bare_machines("ipv6_address", ipv6_address::from_creation_to_a_switchover),
     on_these_machines("two_nodes_from_creation_to_three", two_nodes::without_a_device, fencing::create::THREE),
     on_these_machines(
         "two_nodes_and_a_device_from_creation_to_three",

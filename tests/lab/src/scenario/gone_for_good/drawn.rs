@@ -56,7 +56,7 @@ fn draw(seed: u64, number: usize) -> Round {
     rounds[number]
 }
 
-fn number_in<T: std::str::FromStr + Default>(variable: &str) -> Result<T> {
+pub(in crate::scenario) fn number_in<T: std::str::FromStr + Default>(variable: &str) -> Result<T> {
     let Ok(text) = std::env::var(variable) else { return Ok(T::default()) };
     text.parse().map_err(|_| Error::Unexpected(format!("{variable}={text} is no number")))
 }
