@@ -117,7 +117,10 @@ fn play(lab: &Lab, fault: Fault, event: Event) -> Verdict {
             lab.expect_restart(old);
         }
         lab.power_off(old)?;
-        lab.wait_for_another_primary(old)?;
+        // The lost node may be back, and be elected, before two killed candidates have recovered.
+        if fault != Fault::Killed("promote") {
+            lab.wait_for_another_primary(old)?;
+        }
     } else {
         // `pgbaton switchover` would refuse some of these, and Pacemaker moves a primary without asking.
         lab.ask_for_switchover_to(one)?;
