@@ -240,10 +240,10 @@ demo demo-sites:
 	@$(MAKE) --no-print-directory lab-ready BUILD=$(BUILD) DEB_DIR=$(DEB_DIR)
 	@status=0; $(LAB) $@ --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
-# EARLIER=COMMIT measures that version as well, or SYNC=on this one with sync=on; BENCH_OPTIONS are those of `lab bench`.
+# EARLIER=COMMIT measures that version as well, or SYNC=off this one with sync=off; BENCH_OPTIONS are those of `lab bench`.
 EARLIER_TREE = $(TARGET)/lab/earlier
 bench: lab-ready has-pip $(if $(EARLIER),lab-earlier)
-	$(LAB) bench --install $(DEB) $(if $(EARLIER),--earlier $(EARLIER_TREE)/*.deb) $(if $(filter on,$(SYNC)),--sync) \
+	$(LAB) bench --install $(DEB) $(if $(EARLIER),--earlier $(EARLIER_TREE)/*.deb) $(if $(filter off,$(SYNC)),--without-sync) \
 		$(if $(GOALS),--goals) $(BENCH_OPTIONS)
 
 .PHONY: lab-earlier

@@ -16,6 +16,9 @@ public class Shop {
 
     public static void main(String[] arguments) {
         POOL.setJdbcUrl(URL);
+        if (System.getenv("HIKARI") != null) {
+            POOL.setConnectionTimeout(Long.parseLong(System.getenv("HIKARI").replace("connectionTimeout=", "")));
+        }
         repeat("short1", Shop::shortStatement);
         repeat("short2", Shop::shortStatement);
         repeat("long", Shop::longStatements);

@@ -11,7 +11,10 @@ from psycopg_pool import ConnectionPool
 logging.disable(logging.WARNING)
 CONNINFO = os.environ["LIBPQ"]
 CALL = f"select {os.environ['FUNCTION']}(%s)"
-pool = ConnectionPool(CONNINFO, open=True, kwargs={"prepare_threshold": None} if "UNPREPARED" in os.environ else {})
+OF_CONNECTIONS = {"prepare_threshold": None} if "UNPREPARED" in os.environ else {}
+# The manual's arguments, as a developer would paste them.
+OF_POOL = eval(f"dict({os.environ.get('PSYCOPG_POOL', '')})")
+pool = ConnectionPool(CONNINFO, open=True, kwargs=OF_CONNECTIONS, **OF_POOL)
 
 
 def tell(session, text):

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::io::Read;
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use crate::{paths, switch};
 
@@ -23,6 +24,10 @@ const METADATA: &str = r#"<?xml version="1.0" ?>
   <parameter name="port" unique="0" required="0" deprecated="1">
     <getopt mixed="-n, --plug=[node]"/><content type="string"/>
     <shortdesc lang="en">Name of the node</shortdesc>
+  </parameter>
+  <parameter name="power_wait" unique="0" required="0">
+    <getopt mixed="--power-wait=[seconds]"/><content type="second" default="0"/>
+    <shortdesc lang="en">Seconds that a change of power takes</shortdesc>
   </parameter>
 </parameters>
 <actions>
@@ -46,6 +51,10 @@ pub(crate) fn main() -> ExitCode {
     let options = options();
     let action = options.get("action").or(options.get("option")).map_or("reboot", String::as_str);
     let plug = options.get("plug").or(options.get("port")).or(options.get("nodename"));
+    if ["off", "reboot"].contains(&action) {
+        let seconds = options.get("power_wait").and_then(|seconds| seconds.parse().ok());
+        std::thread::sleep(Duration::from_secs(seconds.unwrap_or(0)));
+    }
     match act(action, plug.map(String::as_str)) {
         Ok(code) => ExitCode::from(code),
         Err(reason) => {

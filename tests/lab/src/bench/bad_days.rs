@@ -119,7 +119,7 @@ pub(super) fn round(stage: &mut Stage, day: Day, phase: f64) -> Result<(Outcome,
         (false, false) => outage::switchover_to(stage, &lab, &target),
         (false, true) => patroni::switchover(&lab),
         (true, false) => outage::lose_primary(stage, &lab),
-        (true, true) => patroni::node_loss(&lab, stage.contender, phase),
+        (true, true) => patroni::node_loss(&lab, phase),
     }?;
 
     drop(connections);

@@ -15,9 +15,9 @@ const NODES: [&str; 3] = ["srv1", "srv2", "srv3"];
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Contender {
     Pgbaton,
-    /// This agent with `sync=on`, which `--sync` asks for.
+    /// This agent with `sync=off`, which `--without-sync` asks for.
     #[value(skip)]
-    Synchronous,
+    Asynchronous,
     /// The version that `--earlier` names.
     #[value(skip)]
     Earlier,
@@ -25,42 +25,40 @@ pub(crate) enum Contender {
     Floor,
     Paf,
     Shell,
+    /// With the shortest times that it allows.
     Patroni,
-    /// Patroni with the shortest times that its documentation allows.
-    PatroniFast,
 }
 
 impl Contender {
-    pub(super) const OF_GOALS: [Self; 5] = [Self::Pgbaton, Self::Floor, Self::Paf, Self::Patroni, Self::PatroniFast];
+    pub(super) const OF_GOALS: [Self; 4] = [Self::Pgbaton, Self::Floor, Self::Paf, Self::Patroni];
 
     pub(super) fn is_pgbaton(self) -> bool {
-        matches!(self, Self::Pgbaton | Self::Synchronous | Self::Earlier)
+        matches!(self, Self::Pgbaton | Self::Asynchronous | Self::Earlier)
     }
 
     pub(super) fn is_patroni(self) -> bool {
-        matches!(self, Self::Patroni | Self::PatroniFast)
+        self == Self::Patroni
     }
 
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Pgbaton => "pgbaton",
-            Self::Synchronous => "pgbaton, sync=on",
+            Self::Asynchronous => "pgbaton, sync=off",
             Self::Earlier => "earlier pgbaton",
             Self::Paf => "PAF",
             Self::Shell => "shell agent",
             Self::Floor => "floor (Stateful)",
-            Self::Patroni => "Patroni, defaults",
-            Self::PatroniFast => "Patroni, fastest",
+            Self::Patroni => "Patroni 5, tuned",
         }
     }
 
     pub(super) fn agent(self) -> &'static str {
         match self {
-            Self::Pgbaton | Self::Synchronous | Self::Earlier => "ocf:pgbaton:postgresql",
+            Self::Pgbaton | Self::Asynchronous | Self::Earlier => "ocf:pgbaton:postgresql",
             Self::Paf => "ocf:heartbeat:pgsqlms",
             Self::Shell => "ocf:heartbeat:pgsql",
             Self::Floor => STATEFUL,
-            Self::Patroni | Self::PatroniFast => "none",
+            Self::Patroni => "none",
         }
     }
 
@@ -73,9 +71,7 @@ impl Contender {
 
     fn example(self) -> &'static str {
         match self {
-            Self::Pgbaton | Self::Synchronous | Self::Earlier | Self::Floor | Self::Patroni | Self::PatroniFast => {
-                USUAL_EXAMPLE
-            }
+            Self::Pgbaton | Self::Asynchronous | Self::Earlier | Self::Floor | Self::Patroni => USUAL_EXAMPLE,
             Self::Paf => "paf",
             Self::Shell => "shell-agent",
         }
@@ -84,9 +80,8 @@ impl Contender {
     /// Seconds between two monitors of the promoted instance, as in the definition that is run; Patroni's `loop_wait`.
     pub(super) fn promoted_interval(self) -> u32 {
         match self {
-            Self::Pgbaton | Self::Synchronous | Self::Earlier | Self::Floor => 2,
-            Self::Patroni => 10,
-            Self::PatroniFast => 1,
+            Self::Pgbaton | Self::Asynchronous | Self::Earlier | Self::Floor => 2,
+            Self::Patroni => 1,
             Self::Paf => 15,
             Self::Shell => 3,
         }
@@ -95,8 +90,8 @@ impl Contender {
     /// The same of an unpromoted instance.
     pub(super) fn unpromoted_interval(self) -> u32 {
         match self {
-            Self::Pgbaton | Self::Synchronous | Self::Earlier | Self::Floor => 10,
-            Self::Patroni | Self::PatroniFast => self.promoted_interval(),
+            Self::Pgbaton | Self::Asynchronous | Self::Earlier | Self::Floor => 10,
+            Self::Patroni => self.promoted_interval(),
             Self::Paf => 16,
             Self::Shell => 4,
         }
@@ -120,10 +115,8 @@ impl Contender {
     /// What was done for it that its users would have to do, or that the reader has to know.
     pub(super) fn remarks(self) -> &'static [&'static str] {
         match self {
-            Self::Synchronous => &["in turn with sync=off in one cluster"],
-            Self::Pgbaton | Self::Earlier => {
-                &["asynchronous replication; monitors every 2 s (promoted) and 10 s (unpromoted)"]
-            }
+            Self::Asynchronous => &["in turn with sync=on in one cluster"],
+            Self::Pgbaton | Self::Earlier => &["sync=on; monitors every 2 s (promoted) and 10 s (unpromoted)"],
             Self::Paf => &[
                 "asynchronous replication; monitors every 15 s (promoted) and 16 s (unpromoted), as its documentation \
                  advises",
@@ -136,8 +129,7 @@ impl Contender {
             Self::Floor => {
                 &["each node has a writable server of its own; a switchover counts from the begin of demote"]
             }
-            Self::Patroni => &["ttl=30, loop_wait=10, retry_timeout=10; asynchronous; no address, proxy or fencing"],
-            Self::PatroniFast => &["ttl=20, loop_wait=1, retry_timeout=3; asynchronous; no address, proxy or fencing"],
+            Self::Patroni => &["ttl=20, loop_wait=1, retry_timeout=3, synchronous_mode=quorum; no address or fencing"],
             Self::Shell => &[
                 "rep_mode=sync; monitors every 3 s (promoted) and 4 s (unpromoted)",
                 "ocf-shellfuncs is repaired in the nodes: with Debian 12's own the agent cannot set a score of -INFINITY \
@@ -161,7 +153,6 @@ impl Contender {
             sbd: false,
             // A loop device would add to the cost of each flush.
             disks: Disks::Directories,
-            // The stage switches it on for the rounds of `Synchronous`.
             profile: Profile::default().without_sync(),
             version: None,
         }

@@ -22,6 +22,10 @@ pub(super) const ROUTES: [(&str, Route); 4] = [
     ("PgBouncer", Route::CurrentPgbouncer),
 ];
 
+/// It has no address, and pauses no PgBouncer.
+pub(super) const ROUTES_OF_PATRONI: [(&str, Route); 2] =
+    [("list of hosts", Route::HostList), ("HAProxy", Route::HaproxyOfPatroni)];
+
 /// The rounds of one event on one route.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Sessions {
@@ -47,8 +51,9 @@ pub(super) fn measure(
 ) -> Result<()> {
     let contender = stage.contender;
     let usual = [(DEFAULTS, if contender.is_patroni() { Route::HaproxyOfPatroni } else { Route::Address })];
+    let all = if contender.is_patroni() { &ROUTES_OF_PATRONI[..] } else { &ROUTES[..] };
     let (routes, settings) =
-        if measure == Measure::Routes { (&ROUTES[..], Settings::OfThePage) } else { (&usual[..], Settings::Defaults) };
+        if measure == Measure::Routes { (all, Settings::OfThePage) } else { (&usual[..], Settings::Defaults) };
     for &(name, route) in routes {
         for (event, rounds) in [(Measure::Switchover, rounds), (Measure::NodeLoss, losses)] {
             for number in 0..rounds {
@@ -74,7 +79,7 @@ fn round(stage: &mut Stage, (route, settings): (Route, Settings), event: Measure
         applications.let_connections_age();
     }
     let Outcome { whole, .. } = match (event, stage.contender.is_patroni()) {
-        (Measure::NodeLoss, true) => patroni::node_loss(&lab, stage.contender, phase),
+        (Measure::NodeLoss, true) => patroni::node_loss(&lab, phase),
         (Measure::NodeLoss, false) => outage::node_loss(stage),
         (_, true) => patroni::switchover(&lab),
         (_, false) if stage.contender.is_pgbaton() => outage::switchover_by_command(stage),

@@ -3,14 +3,11 @@
 use clap::ValueEnum;
 use serde::Serialize;
 
-use super::Measure::{
-    self, ColdStart, Command, DistantNodeLoss, DistantSwitchover, NodeLoss, PgbenchLarge, PgbenchSmall, Pgbouncer,
-    SevenNodes, Switchover, WithoutAddress,
-};
+use super::Measure::{self, ColdStart, NodeLoss, NodeLossOfVirtualMachine, Switchover, WithoutAddress};
 use super::bad_days::{Day, Rounds};
-use super::contender::Contender::{self, Floor, Paf, Patroni, Pgbaton, Shell, Synchronous};
+use super::contender::Contender::{self, Asynchronous, Paf, Patroni, Pgbaton, Shell};
 use super::cost::Costs;
-use super::drivers::{DEFAULTS, ROUTES};
+use super::scale;
 use super::series::Series;
 use super::table::Table;
 use super::upgrade::OUTAGE_RATIO;
@@ -37,56 +34,40 @@ struct Check {
 /// The goals that `--goals` measures.
 pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let outage = |contender, measure: Measure| table.outages(contender, measure)?.median();
-    let switchover = |ours, theirs| ratio(outage(ours, Switchover), outage(theirs, Switchover));
-    let streaming = |contender| ratio(table.streaming(contender)?.median(), outage(contender, Switchover));
-    let fenced = |contender, measure: Measure| table.parts(contender, measure)?.median();
-    let near_floor = |what, time: &dyn Fn(Contender) -> Option<f64>| {
-        let of = |contender| ratio(time(contender), time(Floor));
-        all(what, [(of(Pgbaton), 1.5, "of the floor"), (of(Synchronous), 1.5, "with `sync=on`")])
+    let of_patroni = |ours, theirs| ratio(outage(Pgbaton, ours), outage(Patroni, theirs));
+    let by_best_route = |contender| {
+        let routes = table.agents.get(&contender)?.drivers.get(&Switchover)?.values();
+        routes.filter(|it| it.hanging == 0).filter_map(|it| it.slowest_ms.median()).reduce(f64::min)
     };
-    let against_patroni = ratio(outage(Pgbaton, WithoutAddress), outage(Patroni, Switchover));
-    let upgrade = table.ratios.iter().find(|it| it.what == OUTAGE_RATIO);
-    let upgrade = upgrade.and_then(|it| ratio(it.measured.median(), it.baseline.median()));
-    let growth = |contender| ratio(outage(contender, SevenNodes), outage(contender, Switchover));
-    let memory = table.costs(Pgbaton).map(|costs| costs.primary.resident_mb().max(costs.standby.resident_mb()));
-    let scaled = ratio(outage(Pgbaton, PgbenchLarge), outage(Pgbaton, PgbenchSmall));
-    let command = ratio(outage(Pgbaton, Command), outage(Pgbaton, Switchover));
-    let held = |contender| ratio(outage(contender, Pgbouncer), outage(contender, Command));
-    let slowest = |contender, event| table.drivers(contender, event, DEFAULTS)?.slowest_ms.median();
-    let of_patroni = |event| ratio(slowest(Pgbaton, event), slowest(Patroni, event));
-    let beyond_ideal = |event| {
-        ROUTES.map(|(route, _)| {
-            let seen = table.drivers(Pgbaton, event, route);
-            (seen.and_then(|it| Some((it.slowest_ms.median()? - it.ideal_ms.median()?) / 1000.0)), 2.0, route)
-        })
-    };
+    let fenced = |contender| table.parts(contender, NodeLoss)?.median();
+    let grown = scale::COMMANDS.map(|command| (of_ratio(table, &scale::title(command)), 3.0, command));
     vec![
         all(
-            "Drivers against Patroni's",
-            [(of_patroni(Switchover), 0.6, "switchover"), (of_patroni(NodeLoss), 0.3, "lost node")],
-        ),
-        all("Seconds beyond the ideal client, in a switchover", beyond_ideal(Switchover)),
-        all("The same for a lost node", beyond_ideal(NodeLoss)),
-        near_floor("Switchover", &|it| outage(it, Switchover)),
-        near_floor("The same with 20 ms between the nodes", &|it| outage(it, DistantSwitchover)),
-        all("Switchover with `sync=on`", [(switchover(Synchronous, Pgbaton), 1.2, "of `sync=off`")]),
-        all("Switchover without an address", [(against_patroni, 0.6, "of Patroni")]),
-        all("`pgbaton switchover`", [(command, 1.1, "of `crm_resource --move`")]),
-        all(
-            "Held by PgBouncer",
-            [(held(Pgbaton), 1.15, "of the command's outage"), (held(Synchronous), 1.15, "with `sync=on`")],
+            "Switchover: real drivers, by the best route",
+            [(ratio(by_best_route(Pgbaton), by_best_route(Patroni)), 0.5, "of Patroni")],
         ),
         all(
-            "Until all standbys stream",
-            [(streaming(Pgbaton), 2.0, "of the outage"), (streaming(Synchronous), 2.0, "with `sync=on`")],
+            "Switchover: the ideal client",
+            [
+                (of_patroni(Switchover, Switchover), 0.5, "at the address"),
+                (of_patroni(WithoutAddress, Switchover), 0.3, "without one"),
+            ],
         ),
-        near_floor("Lost node, after fencing", &|it| fenced(it, NodeLoss)),
-        near_floor("The same with 20 ms between the nodes", &|it| fenced(it, DistantNodeLoss)),
-        all("`pgbaton upgrade`", [(upgrade, 1.0, "of `pg_upgrade --link` and two switchovers")]),
-        all("Seven nodes against three", [(ratio(growth(Pgbaton), growth(Floor)), 1.0, "of the floor's ratio")]),
-        all("A monitor's CPU and memory", [(monitor_cpu(table, Paf), 0.05, "of PAF"), (memory, 10.0, "MB")]),
-        all("pgbench at ten times the scale", [(scaled, 1.5, "of the small one")]),
+        all(
+            "Lost node, with a fence device of 4 s",
+            [
+                (of_patroni(NodeLoss, NodeLoss), 0.4, "with token=1000"),
+                (of_patroni(NodeLossOfVirtualMachine, NodeLoss), 0.4, "with token=3000"),
+            ],
+        ),
+        all("Lost node, after fencing", [(ratio(fenced(Pgbaton), fenced(Asynchronous)), 1.2, "of `sync=off`")]),
+        all("CPU at ten times the size", grown),
     ]
+}
+
+fn of_ratio(table: &Table, what: &str) -> Option<f64> {
+    let found = table.ratios.iter().find(|it| it.what == what)?;
+    ratio(found.measured.median(), found.baseline.median())
 }
 
 /// The goals of the other measures, as far as those were taken.
@@ -95,6 +76,8 @@ pub(super) fn judge_others(table: &Table) -> Vec<Goal> {
     let minute = |contender| table.costs(contender)?.cpu_ms_per_minute(contender);
     let goals = [
         all("A monitor's CPU", [(monitor_cpu(table, Shell), 0.1, "of the shell agent")]),
+        all("A monitor's CPU", [(monitor_cpu(table, Paf), 0.05, "of PAF")]),
+        all("`pgbaton upgrade`", [(of_ratio(table, OUTAGE_RATIO), 1.0, "of `pg_upgrade --link` and two switchovers")]),
         all("CPU of a minute's monitors", [(ratio(minute(Pgbaton), minute(Paf)), 0.2, "of PAF")]),
         all("Cold start, after all nodes are online", [(ratio(cold(Pgbaton), cold(Paf)), 0.6, "of PAF")]),
     ];

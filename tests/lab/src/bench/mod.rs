@@ -15,6 +15,7 @@ pub(crate) mod overhead;
 mod patroni;
 mod phases;
 mod report;
+mod scale;
 mod series;
 mod sites;
 mod stage;
@@ -51,10 +52,10 @@ pub(crate) struct BenchArgs {
     /// Rounds of each outage
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// Rounds of node-loss [default: as --rounds; with --goals at most 3]
+    /// Rounds of node-loss [default: as --rounds; with --goals 10]
     #[arg(long)]
     losses: Option<usize>,
-    /// Measure what the table of goals and the charts need; implies --sync
+    /// Measure what the table of goals and the charts need; implies --without-sync
     #[arg(long, conflicts_with = "earlier")]
     goals: bool,
     /// Which agents, parted by commas
@@ -72,9 +73,9 @@ pub(crate) struct BenchArgs {
     /// The package of an earlier version, which is measured as well
     #[arg(long, value_name = "DEB")]
     earlier: Option<PathBuf>,
-    /// Measure this agent with sync=on as well
+    /// Measure this agent with sync=off as well
     #[arg(long, conflicts_with = "earlier")]
-    sync: bool,
+    without_sync: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
@@ -96,13 +97,15 @@ pub(crate) enum Measure {
     DirtyBuffers,
     PgbenchSmall,
     PgbenchLarge,
-    // These leave `sync` on.
     Throughput,
     MonitorAtRest,
+    // It leaves its databases and resources.
+    Scale,
     // In labs of their own.
     DistantSwitchover,
     DistantNodeLoss,
     WithoutAddress,
+    NodeLossOfVirtualMachine,
     NodeLossUnderSbd,
     SevenNodes,
     BadDays,
@@ -111,26 +114,27 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
-    const OF_GOALS: [Self; 14] = [
+    const OF_GOALS: [Self; 8] = [
+        Self::Switchover,
+        Self::NodeLoss,
         Self::Drivers,
         Self::Routes,
-        Self::Monitor,
-        Self::Switchover,
-        Self::Command,
-        Self::Pgbouncer,
-        Self::NodeLoss,
-        Self::PgbenchSmall,
-        Self::PgbenchLarge,
-        Self::DistantSwitchover,
-        Self::DistantNodeLoss,
+        Self::Scale,
         Self::WithoutAddress,
-        Self::SevenNodes,
-        Self::Upgrade,
+        Self::NodeLossOfVirtualMachine,
+        Self::NodeLossUnderSbd,
     ];
     /// The ways to switch over. Goals compare them, so they take turns.
     const WAYS: [Self; 3] = [Self::Switchover, Self::Command, Self::Pgbouncer];
-    /// The switchover under other conditions, in which pgbaton's versions do not take turns.
-    const VARIANTS: [Self; 4] = [Self::PgbenchSmall, Self::PgbenchLarge, Self::WithoutAddress, Self::SevenNodes];
+    /// A switchover or a lost node under other conditions, in which pgbaton's versions do not take turns.
+    const VARIANTS: [Self; 6] = [
+        Self::PgbenchSmall,
+        Self::PgbenchLarge,
+        Self::WithoutAddress,
+        Self::SevenNodes,
+        Self::NodeLossOfVirtualMachine,
+        Self::NodeLossUnderSbd,
+    ];
     /// Of all that manage PostgreSQL under Pacemaker.
     const OF_ALL_AGENTS: [Self; 5] = [Self::Monitor, Self::Switchover, Self::ColdStart, Self::Crash, Self::NodeLoss];
 
@@ -143,6 +147,8 @@ impl Measure {
             Self::ColdStart => "cold start",
             Self::Crash => "crash",
             Self::NodeLoss => "node loss",
+            Self::NodeLossOfVirtualMachine => "node loss with token=3000",
+            Self::Scale => "ten times the databases, slots, rules and resources",
             Self::NodeLossUnderSbd => "node loss under SBD",
             Self::DistantSwitchover => "switchover of distant nodes",
             Self::DistantNodeLoss => "loss of a distant node",
@@ -168,6 +174,7 @@ impl Measure {
         match self {
             Self::DistantSwitchover | Self::DistantNodeLoss => Setup::Distant,
             Self::WithoutAddress => Setup::WithoutAddress,
+            Self::NodeLossOfVirtualMachine => Setup::VirtualMachines,
             Self::NodeLossUnderSbd => Setup::Sbd,
             Self::SevenNodes => Setup::SevenNodes,
             Self::BadDays => Setup::BadDays,
@@ -177,15 +184,13 @@ impl Measure {
 
     fn applies_to(self, contender: Contender) -> bool {
         match contender {
-            Contender::Pgbaton | Contender::Synchronous | Contender::Earlier => true,
+            Contender::Pgbaton | Contender::Asynchronous | Contender::Earlier => true,
             Contender::Paf | Contender::Patroni if self == Self::Drivers => true,
             Contender::Paf | Contender::Shell => Self::OF_ALL_AGENTS.contains(&self),
             Contender::Floor => {
                 matches!(self, Self::Switchover | Self::NodeLoss | Self::SevenNodes) || self.setup() == Setup::Distant
             }
-            Contender::Patroni | Contender::PatroniFast => {
-                matches!(self, Self::Switchover | Self::NodeLoss | Self::BadDays)
-            }
+            Contender::Patroni => matches!(self, Self::Switchover | Self::NodeLoss | Self::Routes | Self::BadDays),
         }
     }
 
@@ -197,10 +202,16 @@ impl Measure {
             (Self::Monitor, Contender::Pgbaton) if asked > 3 && !args.goals => 2,
             (Self::Monitor, _) => 1,
             (Self::ColdStart, Contender::Shell) | (Self::Upgrade, _) => asked.min(3),
-            (Self::NodeLoss | Self::NodeLossUnderSbd | Self::DistantNodeLoss, _) => {
-                args.losses.unwrap_or(if args.goals { asked.min(3) } else { asked })
+            // PAF needs a new cluster after each, and the floor is no rival.
+            (Self::NodeLoss, Contender::Paf | Contender::Floor)
+            | (Self::Drivers | Self::Routes | Self::NodeLossOfVirtualMachine | Self::NodeLossUnderSbd, _)
+                if args.goals =>
+            {
+                asked.min(3)
             }
-            _ if args.goals && (contender.is_patroni() || Self::VARIANTS.contains(&self)) => asked.min(3),
+            (Self::NodeLoss | Self::NodeLossOfVirtualMachine | Self::NodeLossUnderSbd | Self::DistantNodeLoss, _) => {
+                args.losses.unwrap_or(if args.goals { 10 } else { asked })
+            }
             _ => asked,
         }
     }
@@ -227,9 +238,9 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
         if contender == Contender::Pgbaton && earlier.is_some() {
             versions.push((Contender::Earlier, earlier.as_deref()));
         }
-        if contender == Contender::Pgbaton && (args.sync || args.goals) {
+        if contender == Contender::Pgbaton && (args.without_sync || args.goals) {
             stage.switches_sync = true;
-            versions.push((Contender::Synchronous, install.as_deref()));
+            versions.push((Contender::Asynchronous, install.as_deref()));
         }
         let its_measures = measures.iter().copied().filter(|measure| measure.applies_to(contender));
         let ways: Vec<_> = its_measures.clone().filter(|measure| Measure::WAYS.contains(measure)).collect();
@@ -240,15 +251,13 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
                 measure_in_turn(&mut stage, &mut versions, &ways, rounds, &mut table)?;
             } else if ways.contains(&measure) {
                 continue;
-            } else if Measure::OF_ALL_AGENTS.contains(&measure)
-                || matches!(measure.setup(), Setup::Sbd | Setup::Distant)
-            {
+            } else if Measure::OF_ALL_AGENTS.contains(&measure) || measure.setup() == Setup::Distant {
                 measure_in_turn(&mut stage, &mut versions, &[measure], rounds, &mut table)?;
             } else if Measure::VARIANTS.contains(&measure) {
                 measure_in_turn(&mut stage, &mut [(contender, install.as_deref())], &[measure], rounds, &mut table)?;
             } else if matches!(measure, Measure::Drivers | Measure::Routes) {
                 stage.change_to(contender, install.as_deref())?;
-                drivers::measure(&mut stage, measure, (rounds, Measure::NodeLoss.rounds(contender, args)), &mut table)?;
+                drivers::measure(&mut stage, measure, (rounds, (rounds / 2).max(1)), &mut table)?;
             } else if measure == Measure::BadDays {
                 stage.change_to(contender, install.as_deref())?;
                 measure_bad_days(&mut stage, &or_all(&args.days, Day::value_variants()), rounds, &mut table)?;
@@ -265,6 +274,9 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
                 let round = |stage: &mut Stage| against_baseline(&stage.lab()?, measure, rounds, earlier.as_deref());
                 let ratios = twice(&mut stage, measure, "", table.findings(contender), round);
                 table.ratios.extend(ratios.unwrap_or_default());
+                if measure == Measure::Scale {
+                    stage.spoil();
+                }
             }
             table.note_versions();
             table.save()?;
@@ -329,9 +341,7 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
     let name = format!(" {}/{rounds}", round + 1);
     let outcome = twice(stage, measure, &name, findings, |stage| match measure {
         Measure::Switchover if stage.contender.is_patroni() => patroni::switchover(&stage.lab()?),
-        Measure::NodeLoss if stage.contender.is_patroni() => {
-            patroni::node_loss(&stage.lab()?, stage.contender, fraction(round, rounds))
-        }
+        Measure::NodeLoss if stage.contender.is_patroni() => patroni::node_loss(&stage.lab()?, fraction(round, rounds)),
         Measure::Switchover | Measure::SevenNodes | Measure::DistantSwitchover | Measure::WithoutAddress => {
             outage::switchover(stage)
         }
@@ -341,7 +351,10 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
         Measure::PgbenchLarge => outage::switchover_under_pgbench(stage, 10 * SCALE),
         Measure::ColdStart => outage::cold_start(stage),
         Measure::Crash => outage::crash(stage, fraction(round, rounds)),
-        Measure::NodeLoss | Measure::NodeLossUnderSbd | Measure::DistantNodeLoss => outage::node_loss(stage),
+        Measure::NodeLoss
+        | Measure::NodeLossOfVirtualMachine
+        | Measure::NodeLossUnderSbd
+        | Measure::DistantNodeLoss => outage::node_loss(stage),
         other => unexpected(format!("{} is no outage", other.title())),
     });
     if let Some(outcome) = outcome {
@@ -371,6 +384,7 @@ fn against_baseline(lab: &Lab, measure: Measure, rounds: usize, earlier: Option<
     lab.wait_for_full_strength()?;
     Ok(match (measure, earlier) {
         (Measure::Status, _) => vec![operations::status(lab)?],
+        (Measure::Scale, _) => scale::measure(lab)?,
         (Measure::Move, _) => vec![operations::command_against_pcs(lab, rounds)?],
         (Measure::Rewind, _) => vec![operations::rewind(lab, rounds)?],
         (Measure::DirtyBuffers, _) => vec![operations::dirty_buffers(lab, rounds)?],
@@ -427,7 +441,7 @@ mod tests {
             let mut findings = Findings::default();
             findings.failed(Measure::NodeLoss, &error);
             findings.add(Measure::NodeLoss, series::Outcome::default());
-            require_no_harm(&[(Contender::Synchronous, findings)].into())
+            require_no_harm(&[(Contender::Asynchronous, findings)].into())
         };
         assert!(after(Error::Harm("two nodes took writes".to_owned())).is_err());
         assert!(after(Error::Unexpected("a node did not boot".to_owned())).is_ok());

@@ -9,7 +9,7 @@ use super::logs;
 use super::phases::{Phase, Phases, begin_of};
 use super::series::Outcome;
 use super::stage::{Stage, best_standby, wait_until_idle};
-use crate::cluster::state::State;
+use crate::cluster::state::{RESOURCE, State};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::wait::{self, Seen};
@@ -206,7 +206,7 @@ fn missing_rows(lab: &Lab, contender: Contender, client: Client) -> Result<Optio
         return Ok(None);
     }
     let report = client.stop(lab, &lab.wait_for_primary()?)?;
-    if contender == Contender::Synchronous {
+    if contender.is_pgbaton() && lab.parameter(RESOURCE, "sync") == "on" {
         report.assert_nothing_lost()?;
     }
     Ok(Some(report.missing.len()))

@@ -32,7 +32,7 @@ const CONFIGURE: &str = "echo \"$1\" >$0
 const START: &str = "setsid setpriv --reuid postgres --regid postgres --init-groups --reset-env patroni $0 >>/var/log/patroni.log 2>&1 &";
 
 /// A new cluster at full strength. The handle knows the database's nodes only.
-pub(super) fn build(contender: Contender, wish: &Wish, setup: Setup) -> Result<Lab> {
+pub(super) fn build(wish: &Wish, setup: Setup) -> Result<Lab> {
     let nodes = wish.nodes.iter().cloned().chain([ETCD.to_owned()]).collect();
     let plan = build::up_without_services(&Wish { nodes, ..wish.clone() })?;
     instances::tidy(&plan)?;
@@ -41,8 +41,8 @@ pub(super) fn build(contender: Contender, wish: &Wish, setup: Setup) -> Result<L
     lab.plan.nodes.retain(|node| node.name != ETCD);
 
     for node in lab.nodes() {
-        patroni::install_current(&lab, &node)?;
-        let mut configuration = configuration(&lab, contender, &node, &etcd)?;
+        patroni::install(&lab, &node, patroni::CURRENT)?;
+        let mut configuration = configuration(&lab, setup, &node, &etcd)?;
         if setup == Setup::BadDays {
             // Patroni overrides this one on the server's command line.
             configuration["bootstrap"]["dcs"]["postgresql"]["parameters"]["max_connections"] = json!(MAX_CONNECTIONS);
@@ -56,12 +56,12 @@ pub(super) fn build(contender: Contender, wish: &Wish, setup: Setup) -> Result<L
     mend(&lab).map(|()| lab)
 }
 
-fn configuration(lab: &Lab, contender: Contender, node: &str, etcd: &str) -> Result<Value> {
-    let timing = match contender == Contender::PatroniFast {
-        true => json!({ "ttl": 20, "loop_wait": contender.promoted_interval(), "retry_timeout": 3 }),
-        false => json!({}),
-    };
-    let mut configuration = patroni::configuration(lab, "bench", node, etcd, &timing)?;
+/// The least values that `_validate_and_adjust_timeouts` in its config.py lets pass.
+fn configuration(lab: &Lab, setup: Setup, node: &str, etcd: &str) -> Result<Value> {
+    let mode = if setup.has_sync() { json!("quorum") } else { json!(false) };
+    let loop_wait = Contender::Patroni.promoted_interval();
+    let dcs = json!({ "ttl": 20, "loop_wait": loop_wait, "retry_timeout": 3, "synchronous_mode": mode });
+    let mut configuration = patroni::configuration(lab, "bench", node, etcd, &dcs)?;
     configuration["postgresql"]["basebackup"] = json!(["no-sync", { "checkpoint": "fast" }]);
     Ok(configuration)
 }
@@ -84,6 +84,11 @@ pub(super) fn mend(lab: &Lab) -> Result<()> {
         if streaming.lines().count() < count - 1 {
             return Ok(Seen::NotYet(format!("only '{streaming}' streams")));
         }
+        let is_synchronous = lab.run(&primary, &["patronictl", "-c", CONFIGURATION, "show-config"])?.contains("quorum");
+        let confirming = lab.sql(&primary, "select count(*) from pg_stat_replication where sync_state = 'quorum'")?;
+        if is_synchronous && confirming != (count - 1).to_string() {
+            return Ok(Seen::NotYet(format!("{confirming} standbys confirm commits")));
+        }
         let members = lab.run(&primary, &["patronictl", "-c", CONFIGURATION, "list"])?;
         let running = members.lines().filter(|line| line.contains("running") || line.contains("streaming"));
         Ok(if running.count() == count { Seen::Yes(()) } else { Seen::NotYet(members) })
@@ -105,13 +110,13 @@ pub(super) fn switchover(lab: &Lab) -> Result<Outcome> {
 }
 
 /// The outage lasts as long as the rest of the leader's lease, so `phase` says how far within `loop_wait` the node is lost.
-pub(super) fn node_loss(lab: &Lab, contender: Contender, phase: f64) -> Result<Outcome> {
+pub(super) fn node_loss(lab: &Lab, phase: f64) -> Result<Outcome> {
     let old = primary(lab)?;
     let client = client(lab)?;
     // The leader logs a line whenever it has renewed the lease.
     let log = paths::log(&old, "patroni.log");
     let renewed = fs::metadata(&log).and_then(|file| file.modified()).doing(|| format!("look at {}", log.display()))?;
-    let (age, loop_wait) = (renewed.elapsed().unwrap_or_default(), f64::from(contender.promoted_interval()));
+    let (age, loop_wait) = (renewed.elapsed().unwrap_or_default(), f64::from(Contender::Patroni.promoted_interval()));
     thread::sleep(Duration::from_secs_f64((phase * loop_wait - age.as_secs_f64()).rem_euclid(loop_wait)));
 
     lab.power_off(&old)?;

@@ -72,8 +72,9 @@ const ROWS: &[Row] = &[
     ("... the same at ten times the scale", |_, found| outage(found, Measure::PgbenchLarge)),
     ("SIGKILL of all of the primary's processes, ms", |_, found| outage(found, Measure::Crash)),
     ("power loss of the primary's node, ms", |_, found| outage(found, Measure::NodeLoss)),
-    ("... of which after the fencing request", |_, found| part(found, Measure::NodeLoss)),
+    ("... of which after fencing", |_, found| part(found, Measure::NodeLoss)),
     ("... the same with 20 ms between the nodes", |_, found| part(found, Measure::DistantNodeLoss)),
+    ("the same loss with token=3000, ms", |_, found| outage(found, Measure::NodeLossOfVirtualMachine)),
     ("the same loss under SBD with watchdogs alone, ms", |_, found| outage(found, Measure::NodeLossUnderSbd)),
     ("cold start: power on to first write, ms", |_, found| outage(found, Measure::ColdStart)),
     ("... of which after all nodes are online", |_, found| part(found, Measure::ColdStart)),
@@ -111,7 +112,7 @@ impl Table {
             let what = format!("{}: {} against {}, ms", measure.title(), ours.title(), theirs.title());
             Some(Ratio { what, measured: of(ours)?, baseline: of(theirs)? })
         };
-        let pairs = [(Contender::Synchronous, Contender::Pgbaton), (Contender::Pgbaton, Contender::Earlier)];
+        let pairs = [(Contender::Pgbaton, Contender::Asynchronous), (Contender::Pgbaton, Contender::Earlier)];
         pairs.iter().flat_map(|pair| Measure::OF_ALL_AGENTS.map(|measure| ratio(*pair, measure))).flatten().collect()
     }
 

@@ -9,6 +9,7 @@ use super::contender::Contender;
 use super::{bad_days, cost, patroni};
 use crate::cluster::build::{self, Wish};
 use crate::cluster::claim::{self, Claim};
+use crate::cluster::created;
 use crate::cluster::node_shell::{check_on, run_on, sql_on};
 use crate::cluster::state::{RESOURCE, State};
 use crate::error::Result;
@@ -19,7 +20,7 @@ use crate::wait::{self, Seen};
 use crate::{package, switch};
 
 /// From a definition that was just run to full strength.
-const FIRST_LIMIT: Duration = Duration::from_secs(90);
+pub(super) const FIRST_LIMIT: Duration = Duration::from_secs(90);
 /// How long a used cluster may take to recover before it is built anew.
 const PATIENCE: Duration = Duration::from_secs(25);
 const COMMAND_LIMIT: Duration = Duration::from_secs(20);
@@ -33,9 +34,32 @@ pub(super) enum Setup {
     Distant,
     WithoutAddress,
     Sbd,
+    /// With the token that `create` gives to virtual machines, instead of that of physical ones.
+    VirtualMachines,
     SevenNodes,
     /// With large buffers, many connections and an archive.
     BadDays,
+}
+
+impl Setup {
+    /// The bad days hold a standby back on purpose.
+    pub(super) fn has_sync(self) -> bool {
+        self != Self::BadDays
+    }
+
+    fn wish(self, contender: Contender, install: Option<&Path>) -> Wish {
+        let mut wish = contender.wish(install);
+        if contender.is_pgbaton() && self.has_sync() {
+            wish.profile = Profile::default();
+        }
+        match self {
+            Self::Usual | Self::Distant | Self::BadDays | Self::VirtualMachines => {}
+            Self::WithoutAddress => "three-nodes-without-vip".clone_into(&mut wish.example),
+            Self::Sbd => wish.sbd = true,
+            Self::SevenNodes => wish.nodes = (1..=7).map(|number| format!("srv{number}")).collect(),
+        }
+        wish
+    }
 }
 
 #[derive(Debug)]
@@ -58,7 +82,7 @@ impl Stage {
             contender,
             switches_sync: false,
             setup: Setup::Usual,
-            wish: contender.wish(install),
+            wish: Setup::Usual.wish(contender, install),
             lab: None,
             whole_since: Instant::now(),
             scale: None,
@@ -69,8 +93,8 @@ impl Stage {
     pub(super) fn lab(&mut self) -> Result<Lab> {
         let lab = self.mended_or_new()?;
         self.whole_since = Instant::now();
-        if self.switches_sync {
-            switch_sync(&lab, self.contender == Contender::Synchronous)?;
+        if self.contender.is_pgbaton() && self.setup.has_sync() {
+            switch_sync(&lab, self.contender != Contender::Asynchronous)?;
         }
         Ok(lab)
     }
@@ -110,14 +134,7 @@ impl Stage {
         if setup == self.setup {
             return;
         }
-        let mut wish = self.contender.wish(self.wish.install.as_deref());
-        match setup {
-            Setup::Usual | Setup::Distant | Setup::BadDays => {}
-            Setup::WithoutAddress => "three-nodes-without-vip".clone_into(&mut wish.example),
-            Setup::Sbd => wish.sbd = true,
-            Setup::SevenNodes => wish.nodes = (1..=7).map(|number| format!("srv{number}")).collect(),
-        }
-        (self.setup, self.wish) = (setup, wish);
+        (self.setup, self.wish) = (setup, setup.wish(self.contender, self.wish.install.as_deref()));
         self.spoil();
     }
 
@@ -141,11 +158,19 @@ impl Stage {
 
     fn build(&self) -> Result<Lab> {
         if self.contender.is_patroni() {
-            return patroni::build(self.contender, &self.wish, self.setup);
+            return patroni::build(&self.wish, self.setup);
         }
         build::up(&self.wish)?;
         let lab = Lab::attach()?;
-        prevent_throttling(&lab)?;
+        if !self.contender.is_pgbaton() {
+            speed_up(&lab)?;
+        }
+        if self.setup != Setup::Sbd {
+            slow_fence_devices_down(&lab)?;
+        }
+        if self.setup == Setup::VirtualMachines {
+            lengthen_token(&lab)?;
+        }
         if self.contender == Contender::Floor {
             start_unmanaged_servers(&lab)?;
         }
@@ -333,7 +358,27 @@ pub(super) fn best_standby(lab: &Lab) -> Result<String> {
     }
 }
 
-/// Each node sees the load of all, and of the rounds before. Pacemaker would then run one action at a time.
-pub(super) fn prevent_throttling(lab: &Lab) -> Result<()> {
-    lab.run_somewhere(&["crm_attribute", "--type=crm_config", "--name=load-threshold", "--update=10000%"]).map(drop)
+/// The other agents get the properties of `pgbaton create` too.
+fn speed_up(lab: &Lab) -> Result<()> {
+    let set = |(name, value)| lab.run_somewhere(&["crm_attribute", "--name", name, "--update", value]).map(drop);
+    created::properties().filter(|(name, _)| ["transition-delay", "load-threshold"].contains(name)).try_for_each(set)
+}
+
+/// `fence_ipmilan` waits 2 s after it has switched the power off, and again after it has switched it on.
+fn slow_fence_devices_down(lab: &Lab) -> Result<()> {
+    for node in lab.nodes() {
+        lab.run_somewhere(&["crm_resource", "-r", &format!("fence_{node}"), "-p", "power_wait", "-v", "4"])?;
+    }
+    Ok(())
+}
+
+fn lengthen_token(lab: &Lab) -> Result<()> {
+    for node in lab.nodes() {
+        lab.run(&node, &["sed", "-i", "s/^ *token:.*/    token: 3000/", "/etc/corosync/corosync.conf"])?;
+    }
+    lab.flush_disks();
+    lab.run_somewhere(&["corosync-cfgtool", "-R"])?;
+    let is_in_effect =
+        || Ok(lab.run_somewhere(&["corosync-cmapctl", "-g", "runtime.config.totem.token"])?.contains("3650"));
+    wait::until_true("the longer token", PATIENCE, is_in_effect)
 }

@@ -120,10 +120,6 @@ impl Table {
         self.agents.get(&contender)?.parts_ms.get(&measure)
     }
 
-    pub(super) fn streaming(&self, contender: Contender) -> Option<&Series> {
-        self.agents.get(&contender)?.streaming_ms.get(&Measure::Switchover)
-    }
-
     /// Each contender's median round.
     pub(super) fn profiles(&self, measure: Measure) -> Vec<(Contender, &Phases)> {
         let agents = self.agents.iter();

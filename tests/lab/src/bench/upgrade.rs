@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use super::in_node::milliseconds;
 use super::series::Ratio;
-use super::stage::prevent_throttling;
 use crate::cluster::build::Wish;
 use crate::error::{Error, Result, unexpected};
 use crate::harness::{Client, Lab, full_strength};
@@ -61,7 +60,6 @@ pub(super) fn measure(wish: &Wish, rounds: usize, scale: u32) -> Result<Vec<Rati
 
 fn round(wish: &Wish, scale: u32) -> Result<Round> {
     let lab = &full_strength::build_anew(wish)?;
-    prevent_throttling(lab)?;
     install_everywhere(lab, MIDDLE)?;
     renew_clients_table(lab)?;
     lab.fill_pgbench(scale)?;

@@ -43,7 +43,7 @@ pub(super) fn define(plan: &Plan, first: &str, parameters: &[(String, String)]) 
     add(&database(&plan.agent, parameters)?)
 }
 
-fn properties() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub(crate) fn properties() -> impl Iterator<Item = (&'static str, &'static str)> {
     PROPERTIES.lines().filter_map(|line| line.split_once('='))
 }
 

@@ -53,12 +53,10 @@ impl Haproxy {
         })
     }
 
+    /// The example's checks are Patroni's too, so both get the same.
     pub(super) fn before_patroni(primary: &str) -> Result<Machine> {
-        let machine =
-            Machine::start(&["haproxy", "-q", "-db", "-f", "../../tests/lab/definitions/patroni-haproxy.cfg"])?;
-        let proxy = Self { address: machine.address.clone(), machine };
-        proxy.wait_until("primary", "UP", &[primary.to_owned()])?;
-        Ok(proxy.machine)
+        let proxy = Self::start(Root::Nodes)?;
+        proxy.wait_until("primary", "UP", &[primary.to_owned()]).map(|()| proxy.machine)
     }
 
     /// A client that knows only this port of the proxy.

@@ -11,8 +11,8 @@ use crate::cluster::node_shell::replace_on;
 use crate::error::{Error, Result};
 use crate::{paths, run};
 
-/// The version that comes from PyPI.
-pub(crate) const CURRENT: &str = "4.1.6";
+/// The version that the benchmark measures.
+pub(crate) const CURRENT: &str = "5.0.0";
 
 /// It uses the libraries of Debian's package, and comes before that in `PATH`.
 const INSTALL: &str = r#"python3 -m zipfile -e /tmp/patroni.whl /opt/patroni
@@ -24,16 +24,17 @@ const INSTALL: &str = r#"python3 -m zipfile -e /tmp/patroni.whl /opt/patroni
     chmod 755 /usr/local/bin/patroni*; python3 -m compileall -q /opt/patroni
     patroni --version | grep -F "$0""#;
 
-pub(crate) fn install_current(lab: &Lab, node: &str) -> Result<()> {
-    let wheel = paths::lab().join(format!("patroni-{CURRENT}-py3-none-any.whl"));
+/// From PyPI.
+pub(crate) fn install(lab: &Lab, node: &str, version: &str) -> Result<()> {
+    let wheel = paths::lab().join(format!("patroni-{version}-py3-none-any.whl"));
     if !wheel.exists() {
         let mut pip = Command::new("python3");
-        pip.args(["-m", "pip", "download", "--no-deps", &format!("patroni=={CURRENT}"), "--dest"]).arg(paths::lab());
+        pip.args(["-m", "pip", "download", "--no-deps", &format!("patroni=={version}"), "--dest"]).arg(paths::lab());
         run::check(&mut pip, Duration::from_secs(120))
-            .map_err(|error| Error::Missing(format!("Patroni {CURRENT} needs pip and PyPI: {error}")))?;
+            .map_err(|error| Error::Missing(format!("Patroni {version} needs pip and PyPI: {error}")))?;
     }
     replace_on(node, &wheel, "/tmp/patroni.whl")?;
-    lab.run(node, &["bash", "-ec", INSTALL, CURRENT])?;
+    lab.run(node, &["bash", "-ec", INSTALL, version])?;
     lab.flush_disks();
     Ok(())
 }

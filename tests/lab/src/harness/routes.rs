@@ -102,8 +102,19 @@ fn connection_settings(
     port: u16,
 ) -> Result<Vec<(&'static str, String)>> {
     let examples: Vec<_> = PAGE.split("```text\n").skip(1).filter_map(|rest| rest.split("\n```").next()).collect();
-    let [for_libpq, for_libpq_hosts, for_jdbc, for_jdbc_hosts, sysctl, for_node, unprepared] = examples[..] else {
-        return unexpected("applications.md should have seven blocks of settings");
+    let [
+        for_libpq,
+        for_libpq_hosts,
+        for_psycopg_pool,
+        for_jdbc,
+        for_jdbc_hosts,
+        sysctl,
+        for_hikari,
+        for_node,
+        unprepared,
+    ] = examples[..]
+    else {
+        return unexpected("applications.md should have nine blocks of settings");
     };
     // Only PgBouncer asks for the password.
     let (user, password) = (if route.is_pgbouncer() { "postgres" } else { "client" }, "pooled");
@@ -116,6 +127,7 @@ fn connection_settings(
         jdbc.push(for_jdbc);
         node = serde_json::from_str::<Value>(for_node).doing(|| "read the settings for node-postgres".to_owned())?;
         variables.push(("SYSCTL", sysctl.to_owned()));
+        variables.extend([("PSYCOPG_POOL", for_psycopg_pool.to_owned()), ("HIKARI", for_hikari.to_owned())]);
     }
     if route == Route::HostList {
         libpq.push(for_libpq_hosts);

@@ -66,7 +66,7 @@ pub(super) fn as_autobase_does(lab: &Lab) -> Verdict {
 
 fn move_in(lab: &Lab, config_dir: &str, warnings: &[&str]) -> Verdict {
     install_packages(lab, "postgresql pacemaker pcs patroni")?;
-    lab.nodes().iter().try_for_each(|node| patroni::install_current(lab, node))?;
+    lab.nodes().iter().try_for_each(|node| patroni::install(lab, node, "4.1.6"))?;
     let start = format!("ETCD={}; CONFIG_DIR={config_dir}\n{CONFIGURE}", patroni::start_etcd(lab, "srv3")?);
     everywhere(&only(lab, &["srv1"]), &start)?;
     let slot = "select count(*) from pg_replication_slots where slot_name = 'cdc'";
