@@ -26,7 +26,7 @@ pub(super) struct Foundations {
     /// A further machine with corosync-qnetd, which breaks a tie
     #[arg(long, value_name = "HOST", value_parser = plain_name)]
     qdevice: Option<NodeName>,
-    /// Corosync's token timeout [default: 1000; virtual machines 3000, clouds 30000]
+    /// Corosync's token timeout [default: 1000; in VMs 3000, clouds 30000]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1000..=120_000))]
     token: Option<u32>,
 }
