@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Measure;
 use super::contender::Contender;
-use super::drivers::{DEFAULTS, Sessions};
+use super::drivers::Sessions;
 use super::phases::Phase;
 use super::series::Series;
 use super::table::{PROFILES, Table};
@@ -19,34 +19,48 @@ const LINE: f64 = 24.0;
 const DIGIT: f64 = 7.5;
 const INK: &str = "#1f2328";
 
+/// A contender's outages, and what is to be said below them.
+type Row<'a> = (Contender, &'a Series, String);
+
 /// None if no outage was measured.
 pub(super) fn outages(table: &Table) -> Option<String> {
-    let mut chart = Chart::default();
+    let (mut groups, contenders) = (Vec::<(String, Vec<Row<'_>>)>::new(), || table.agents.keys().copied());
     let events = [("Switchover", Measure::Switchover), ("The primary's node loses power", Measure::NodeLoss)];
     for (title, event) in events {
-        let seen = |contender| table.drivers(contender, event, DEFAULTS);
-        let note = |contender| match seen(contender) {
-            Some(&Sessions { hanging: hanging @ 1.., count, .. }) => format!("and {hanging} of {count} sessions hang"),
-            _ => String::new(),
+        let row = |contender| {
+            let Sessions { slowest_ms, hanging, count, .. } = table.best_route(contender, event)?;
+            let note = if *hanging > 0 { format!("and {hanging} of {count} sessions hang") } else { String::new() };
+            Some((contender, slowest_ms, note))
         };
-        let title = format!("{title}: the slowest session of real drivers");
-        chart.medians_with_notes(&title, table, |contender| Some(&seen(contender)?.slowest_ms), note);
+        let title = format!("{title}: the slowest session of real drivers, by the best route");
+        groups.push((title, contenders().filter_map(row).collect()));
     }
     for (title, event) in events {
-        chart.medians(&format!("{title}: an ideal client"), table, |contender| table.outages(contender, event));
+        let row = |contender| Some((contender, table.outages(contender, event)?, String::new()));
+        groups.push((format!("{title}: an ideal client"), contenders().filter_map(row).collect()));
     }
-    chart.medians("Of that, after fencing", table, |contender| table.parts(contender, Measure::NodeLoss));
-    chart.finish("Time without writes. Bars are medians, lines are ranges. Each group has its own scale.")
+    let row = |contender| Some((contender, table.parts(contender, Measure::NodeLoss)?, String::new()));
+    groups.push(("Of that, after fencing".to_owned(), contenders().filter_map(row).collect()));
+
+    let longest = groups.iter().flat_map(|(_, rows)| rows).map(|(_, series, _)| series.greatest()).reduce(f64::max)?;
+    let mut chart = Chart::default();
+    for (title, rows) in groups.iter().filter(|(_, rows)| !rows.is_empty()) {
+        chart.medians(title, rows, longest);
+    }
+    chart.finish("Time without writes. Bars are medians, lines are ranges.")
 }
 
 /// None if no profile was taken.
 pub(super) fn profiles(table: &Table) -> Option<String> {
-    let (mut chart, mut shown) = (Chart::default(), BTreeSet::new());
-    for (measure, title) in PROFILES {
+    let groups = PROFILES.map(|(measure, title)| {
         let mut rounds = table.profiles(measure);
         // On their scale the others' phases could not be told apart.
         rounds.retain(|(contender, _)| !matches!(contender, Contender::Paf | Contender::Shell));
-        let Some(longest) = rounds.iter().map(|(_, phases)| phases.total()).reduce(f64::max) else { continue };
+        (title, rounds)
+    });
+    let longest = groups.iter().flat_map(|(_, rounds)| rounds).map(|(_, phases)| phases.total()).reduce(f64::max)?;
+    let (mut chart, mut shown) = (Chart::default(), BTreeSet::new());
+    for (title, rounds) in groups.into_iter().filter(|(_, rounds)| !rounds.is_empty()) {
         chart.heading(title);
         for (contender, phases) in rounds {
             chart.row(contender);
@@ -64,7 +78,7 @@ pub(super) fn profiles(table: &Table) -> Option<String> {
         }
     }
     chart.legend(&Vec::from_iter(shown));
-    chart.finish("Milliseconds up to the first write, in the median round. Each group has its own scale.")
+    chart.finish("Milliseconds up to the first write, in the median round.")
 }
 
 /// Demotion is orange, promotion blue, the address green.
@@ -94,21 +108,10 @@ struct Chart {
 }
 
 impl Chart {
-    fn medians<'a>(&mut self, title: &str, table: &Table, read: impl Fn(Contender) -> Option<&'a Series>) {
-        self.medians_with_notes(title, table, read, |_| String::new());
-    }
-
-    fn medians_with_notes<'a>(
-        &mut self,
-        title: &str,
-        table: &Table,
-        read: impl Fn(Contender) -> Option<&'a Series>,
-        note: impl Fn(Contender) -> String,
-    ) {
-        let rows: Vec<_> = table.agents.keys().filter_map(|contender| Some((*contender, read(*contender)?))).collect();
-        let Some(longest) = rows.iter().map(|(_, series)| series.greatest()).reduce(f64::max) else { return };
+    /// `longest` is the time that takes the whole width.
+    fn medians(&mut self, title: &str, rows: &[Row<'_>], longest: f64) {
         self.heading(title);
-        for (contender, series) in rows {
+        for &(contender, series, ref note) in rows {
             let Some(median) = series.median() else { continue };
             let [from, middle, to] =
                 [series.least(), median, series.greatest()].map(|ms| LEFT + ms / longest * LONGEST);
@@ -117,10 +120,9 @@ impl Chart {
             let range = format!("M{from:.1} {}v8m0 -4H{to:.1}m0 -4v8", self.y - 8.5);
             self.elements.push(format!(r#"<path d="{range}" fill="none" stroke="{INK}"/>"#));
             self.text(to + 8.0, "", &format!("{:.2} s", median / 1000.0));
-            let note = note(contender);
             if !note.is_empty() {
                 self.y += LINE * 0.75;
-                self.text(LEFT, r#"font-size="11""#, &note);
+                self.text(LEFT, r#"font-size="11""#, note);
             }
         }
     }

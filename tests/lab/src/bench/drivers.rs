@@ -12,7 +12,7 @@ use crate::error::{Result, unexpected};
 use crate::harness::routes::{Route, Settings};
 
 /// The name of a contender's usual route, with the drivers' defaults.
-pub(super) const DEFAULTS: &str = "defaults";
+const DEFAULTS: &str = "defaults";
 
 /// These get the settings of the manual.
 pub(super) const ROUTES: [(&str, Route); 4] = [

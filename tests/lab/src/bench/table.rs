@@ -112,8 +112,11 @@ impl Table {
         self.agents.get(&contender)?.outages_ms.get(&measure)
     }
 
-    pub(super) fn drivers(&self, contender: Contender, event: Measure, route: &str) -> Option<&Sessions> {
-        self.agents.get(&contender)?.drivers.get(&event)?.get(route)
+    /// The fastest among the routes with the fewest sessions that hang.
+    pub(super) fn best_route(&self, contender: Contender, event: Measure) -> Option<&Sessions> {
+        let routes = self.agents.get(&contender)?.drivers.get(&event)?.values();
+        let slowest = |route: &Sessions| route.slowest_ms.median().unwrap_or(f64::INFINITY);
+        routes.min_by(|a, b| a.hanging.cmp(&b.hanging).then(slowest(a).total_cmp(&slowest(b))))
     }
 
     pub(super) fn parts(&self, contender: Contender, measure: Measure) -> Option<&Series> {
