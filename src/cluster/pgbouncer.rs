@@ -25,7 +25,7 @@ pub struct Pending {
 /// Asks the running cluster.
 pub fn query(cluster: &Cluster, deadline: Deadline) -> Result<Pending, ClusterError> {
     let path = format!("{}|{}", path(cluster, &PAUSED), path(cluster, &CHECKPOINT));
-    match Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline)) {
+    match super::query_cib(&path, deadline) {
         Err(error) if found_nothing(&error) => Ok(Pending::default()),
         text => Ok(read(cluster, &Element::read(&text?).map_err(|_| ClusterError::Output("cibadmin --query"))?)),
     }

@@ -14,12 +14,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
-use super::files::io::{beside, read_small, sync_parent};
+use super::files::io::{beside, read_small, replace};
 use super::files::layout::entries;
 use super::files::{as_owner, settings};
 use super::{Instance, unit};
 use crate::parameters::Parameters;
-use crate::sys::{Deadline, Owner, Program, read_as, replace_atomically, write_new};
+use crate::sys::{Deadline, Owner, Program, read_as};
 use crate::types::{for_shell, given_settings};
 
 const DEBIAN: &str = "/etc/postgresql";
@@ -241,6 +241,12 @@ impl Paths {
     }
 }
 
+/// The major version of the instance's programs. All nodes have that, whatever is left in a data directory.
+pub fn major_in_bindir(instance: &Instance) -> Option<u32> {
+    let parameters = instance.parameters();
+    Some(installed_for(&parameters.system_user, Some(&parameters.bindir)).ok()?.pop()?.major)
+}
+
 /// Reads a file as the instance's system user. A missing one is empty.
 pub fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
@@ -258,8 +264,7 @@ pub fn write(instance: &Instance, path: &Path, most: u32, bytes: Vec<u8>) -> Res
         let file = fs::canonicalize(&file).unwrap_or(file);
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
         let mode = fs::metadata(&file).map_or(most, |found| found.permissions().mode() & most);
-        replace_atomically(&file, &beside(&file, ".pgbaton-new"), |new| write_new(new, mode, &bytes)?.sync_all())?;
-        sync_parent(&file)
+        replace(&file, &beside(&file, ".pgbaton-new"), mode, &bytes)
     };
     let written = as_owner::run(instance, work, Deadline::after(TIME_LIMIT));
     written.map_err(|error| format!("the user postgres cannot write {}: {error}", path.display()))

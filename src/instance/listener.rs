@@ -1,6 +1,7 @@
 //! Finding an instance by its Unix socket, for a caller that has no resource definition.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::files::io::read_small;
@@ -22,10 +23,21 @@ pub struct Socket {
     pub database: String,
 }
 
+impl Socket {
+    pub fn lock_file(&self) -> PathBuf {
+        self.directory.join(format!(".s.PGSQL.{}.lock", self.port))
+    }
+
+    /// Whether this user may not find out anything about the server.
+    pub fn is_forbidden(&self) -> bool {
+        read_small(&self.lock_file()).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
+    }
+}
+
 /// The instance that listens there. The socket's lock file begins as `postmaster.pid` does (`CreateLockFile` in
 /// miscinit.c). Whatever it names is run with the rights of whoever wrote it.
 pub fn instance_at(socket: &Socket) -> Result<Instance, String> {
-    let lock = socket.directory.join(format!(".s.PGSQL.{}.lock", socket.port));
+    let lock = socket.lock_file();
     let nobody = || format!("no server at {}:{}", socket.directory.display(), socket.port);
     let owner = Owner::of_path(&lock).ok_or_else(nobody)?;
     let unreadable = |error| format!("cannot read {}: {error}; ask as root or {}", lock.display(), owner.name());

@@ -25,6 +25,7 @@ pub mod rejoin;
 pub mod restore;
 pub mod server;
 pub mod server_status;
+pub mod session_options;
 pub mod tickle;
 pub mod unit;
 pub mod upgrade;

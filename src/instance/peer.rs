@@ -6,11 +6,11 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::Instance;
 use super::files::as_owner;
 use super::process::environment;
 use super::rejoin::source;
 use super::server::{connect, upstream};
+use super::{Instance, session_options};
 use crate::instance::psql::{self, Format};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::silence::{Complaint, SilenceKind, is_unprotected};
@@ -21,14 +21,6 @@ use crate::types::{Conninfo, Follow};
 
 /// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
-
-/// Without the first two, the owner of the database could choose the functions and the role. A standby refuses
-/// serializable transactions.
-pub const SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c statement_timeout=10s \
-     -c default_transaction_isolation=read\\ committed";
-
-/// With this, `transaction_read_only` tells whether the server is a standby.
-const WRITABLE: &str = "-c default_transaction_read_only=off";
 
 /// The values of libpq's `replication`. The first takes both SQL and replication commands, the others one of them.
 pub const BOTH: &str = "database";
@@ -76,7 +68,7 @@ impl Route {
     /// To this instance's server, as the agent's role. `None` if it does not run.
     pub fn local(instance: &Instance) -> Option<Self> {
         let (place, owner) = (connect::certain_place(instance)?, instance.owner().ok()?);
-        let to = "".parse::<Conninfo>().ok()?.with("host", &place.host).with("port", &place.port.to_string());
+        let to = Conninfo::default().with("host", &place.host).with("port", &place.port.to_string());
         // Over a Unix socket, `psql` then sends a password only to a server of the instance's system user.
         Some(Route(to.with("user", &instance.parameters.pguser).with("requirepeer", owner.name())))
     }
@@ -141,7 +133,7 @@ impl Route {
         sql: &[String],
         limit: Deadline,
     ) -> Result<Answer, Complaint> {
-        self.ask_with(&format!("{SETTINGS} {WRITABLE}"), instance, kinds, sql, limit)
+        self.ask_with(&session_options::to_ask(), instance, kinds, sql, limit)
     }
 
     /// In a session with these `options`.

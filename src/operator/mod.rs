@@ -179,8 +179,10 @@ pub fn run(words: Vec<OsString>, ocf: fn(&str) -> i32, rejoin: fn(u64) -> i32) -
     }
     match caller {
         Caller::Operator(command) => {
+            let callers_variables = sys::environment::reset();
             sys::start_command_log();
             let invocation = Invocation::new(options, CommandLine::new(words, &parser, &matches));
+            let invocation = invocation.with_variables(callers_variables);
             command.run(&invocation).map_or_else(|error| fail(invocation.out, &error), unless_unwritten) as i32
         }
         Caller::Ocf { action } => ocf(&action),

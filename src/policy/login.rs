@@ -262,6 +262,11 @@ pub fn diagnose(attempt: Attempt, status: PostmasterStatus) -> Diagnosis {
 /// The number of the first line that lets this node stream from itself, unless an earlier one rejects that. The
 /// replication role and this node's names and addresses count as far as they are known.
 pub fn line_admitting_itself(rules: &[Rule], role: Option<&str>, own: Option<&[String]>) -> Option<usize> {
+    // A rule that rejects one role says nothing about another.
+    let Some(role) = role else {
+        let roles = rules.iter().flat_map(|rule| &rule.users);
+        return roles.filter_map(|role| line_admitting_itself(rules, Some(role), own)).min();
+    };
     let may_be_own = |clients: &Clients| match clients {
         Clients::Network(ip, _) if ip.is_loopback() => false,
         Clients::Named(name) if name == "localhost" => false,
@@ -272,7 +277,8 @@ pub fn line_admitting_itself(rules: &[Rule], role: Option<&str>, own: Option<&[S
     let applies = |rule: &&Rule| {
         rule.kind.starts_with("host")
             && rule.databases.iter().any(|name| name == "replication")
-            && role.is_none_or(|role| lists(&rule.users, role) != Some(false))
+            // Who is in a group or a file is not known here.
+            && lists(&rule.users, role).unwrap_or(rule.method != "reject")
             && may_be_own(&rule.clients)
     };
     let deciding = ["hostssl", "hostnossl"].map(|other| rules.iter().filter(applies).find(|rule| rule.kind != other));
@@ -449,6 +455,8 @@ mod tests {
             (format!("{ADVISED}{IN}"), None),
             (format!("{IN}{ADVISED}"), Some(1)),
             (format!("# {ADVISED}{IN}"), Some(2)),
+            (format!("host replication barman samehost reject\n{IN}"), Some(2)),
+            (format!("{ADVISED}{IN}").replace(" all ", " rep "), None),
             ("local replication all peer\nhost replication all 127.0.0.1/32 trust\nhost replication all ::1/128 trust".to_owned(), None),
             ("hostssl all,replication rep 10.0.0.0 255.255.255.0 trust".to_owned(), Some(1)),
             ("host replication all 10.0.0.7 255.255.255.255 reject\nhost replication all all md5".to_owned(), None),

@@ -131,6 +131,10 @@ impl Owner {
         self.uid.as_raw()
     }
 
+    pub fn gid(&self) -> u32 {
+        self.gid.as_raw()
+    }
+
     pub(super) fn is_in_group(&self, id: u32) -> bool {
         self.gid.as_raw() == id || self.groups.ids.iter().any(|group| group.as_raw() == id)
     }

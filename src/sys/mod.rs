@@ -8,6 +8,7 @@ mod captured;
 mod cgroup;
 mod clock;
 mod debug;
+pub mod environment;
 mod filesystems;
 mod group;
 mod identity;

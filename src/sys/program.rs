@@ -150,7 +150,10 @@ impl Program {
                     detach(&mut command, None);
                 }
             }
-            None => forget_request(with_sbin(&mut command).env("LC_ALL", "C").current_dir("/")),
+            // Pacemaker's tools ignore the locale, and without `CHARSET` GLib refuses arguments beyond ASCII.
+            None => {
+                forget_request(with_sbin(&mut command).envs([("LC_ALL", "C"), ("CHARSET", "UTF-8")]).current_dir("/"));
+            }
         }
         if !self.inherits_files {
             withhold_files(&mut command);

@@ -32,6 +32,12 @@ pub struct Conninfo {
     options: Vec<Opt>,
 }
 
+impl Default for Conninfo {
+    fn default() -> Self {
+        Conninfo { text: String::new(), form: Form::Pairs, options: Vec::new() }
+    }
+}
+
 impl FromStr for Conninfo {
     type Err = ConninfoError;
 

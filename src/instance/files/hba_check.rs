@@ -29,20 +29,21 @@ fn verdict(log: &str) -> Result<(), String> {
     if log.lines().any(|line| line.starts_with("FATAL") && line.contains("\"pg_wal\"")) {
         return Ok(());
     }
-    let (mut message, mut is_warning) = ("", false);
+    let (mut message, mut is_warning, mut refused) = ("", false, Vec::new());
     for (level, text) in log.lines().filter_map(|line| line.split_once(":  ")) {
         match (level, text.split(' ').nth(1)) {
             // Only warnings: this postmaster has no certificate, and `include_if_exists` needs no file.
             ("LOG", _) if text.contains("cannot match because") || text.starts_with("skipping") => is_warning = true,
             ("LOG", _) => (message, is_warning) = (text, false),
-            ("CONTEXT", Some(line)) if !is_warning => {
-                return Err(format!("PostgreSQL refuses rule {line}: {message}"));
-            }
-            ("FATAL", _) if text.starts_with("could not load") => {
+            ("CONTEXT", Some(line)) if !is_warning => refused.push(format!("rule {line}: {message}")),
+            ("FATAL", _) if refused.is_empty() && text.starts_with("could not load") => {
                 return Err(format!("PostgreSQL refuses the rules: {message}"));
             }
             _ => {}
         }
+    }
+    if !refused.is_empty() {
+        return Err(format!("PostgreSQL refuses {}", refused.join("; ")));
     }
     let cause = log.lines().find(|line| line.starts_with("FATAL")).or(log.lines().next()).unwrap_or("it says nothing");
     Err(format!("cannot have PostgreSQL check the rules: {cause}"))

@@ -16,7 +16,7 @@ use crate::instance::files::{auto_conf, data_directory};
 use crate::instance::process::environment;
 use crate::instance::psql::{self, Format};
 use crate::instance::server::login::read_private;
-use crate::instance::{Instance, prepared};
+use crate::instance::{Instance, installation, prepared, session_options};
 use crate::parameters::Endpoint;
 use crate::policy::login::{PassfileKey, password};
 use crate::policy::site::upstream::{is_for_other_site, to_other_site, with_local_port};
@@ -38,11 +38,6 @@ const SERVICE: &str = "pgbaton";
 /// these options from version 12 on.
 const WATCHED: [(&str, &str); 4] =
     [("keepalives_idle", "10"), ("keepalives_interval", "5"), ("keepalives_count", "3"), ("tcp_user_timeout", "25000")];
-
-/// Settings for every session, appended to those of `primary_conninfo` so that they win. Without the first, anyone who
-/// may create functions and operators in the database could have them run with this role's privileges. The second
-/// overrides a timeout of the role, which would cancel a long copy.
-const SETTINGS: &str = "-c search_path=pg_catalog -c statement_timeout=0";
 
 /// How to connect to the source. Secrets are held separately: they must not appear in an argument list.
 pub(in crate::instance) struct Source {
@@ -112,7 +107,7 @@ impl Source {
             .unwrap_or_else(|| own.clone());
         // Not under the node's name: an unfinished copy must neither count as a synchronous standby nor get a score.
         let conninfo = reached.without_secrets().without(&["replication", "dbname", "application_name"]);
-        let mut conninfo = watched(with_settings(&conninfo));
+        let mut conninfo = watched(with_settings(&conninfo, installation::major_in_bindir(instance)));
         let data = instance.data_directory();
         let secrets = SecretsFile::create(&own, data)
             .map_err(|e| format!("cannot write a file beside {}: {e}", data.display()))?;
@@ -360,10 +355,11 @@ impl Drop for SecretsFile {
     }
 }
 
-/// Adds [`SETTINGS`]. PGOPTIONS would not do: it is ignored if the connection string has options.
-fn with_settings(conninfo: &Conninfo) -> Conninfo {
+/// Appends the session's settings to those of `primary_conninfo`, so that they win. PGOPTIONS would not do: it is ignored
+/// if the connection string has options.
+fn with_settings(conninfo: &Conninfo, version: Option<u32>) -> Conninfo {
     let own = conninfo.get("options").unwrap_or_default();
-    conninfo.with("options", format!("{own} {SETTINGS}").trim_start())
+    conninfo.with("options", format!("{own} {}", session_options::to_work(None, version)).trim_start())
 }
 
 /// Adds those of [`WATCHED`] that the connection string does not set itself.
@@ -498,12 +494,13 @@ mod tests {
 
     #[test]
     fn the_settings_of_a_session_come_last() {
+        let settings = session_options::to_work(None, None);
         for (text, options) in [
-            ("host=a", SETTINGS.to_owned()),
-            ("host=a options='-c search_path=public'", format!("-c search_path=public {SETTINGS}")),
-            ("postgresql://a/?options=-c%20search_path%3Dpublic", format!("-c search_path=public {SETTINGS}")),
+            ("host=a", settings.clone()),
+            ("host=a options='-c search_path=public'", format!("-c search_path=public {settings}")),
+            ("postgresql://a/?options=-c%20search_path%3Dpublic", format!("-c search_path=public {settings}")),
         ] {
-            assert_eq!(with_settings(&text.parse().unwrap()).get("options"), Some(options.as_str()), "{text}");
+            assert_eq!(with_settings(&text.parse().unwrap(), None).get("options"), Some(options.as_str()), "{text}");
         }
     }
 

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use super::error::SqlError;
 use super::locked;
-use super::login::options;
 use super::row::{NULL, Row};
 use super::session::{self, Session};
 use crate::instance::Instance;
@@ -14,6 +13,7 @@ use crate::instance::files::io::read_small;
 use crate::instance::files::pidfile::{self, PidFile};
 use crate::instance::process::processes;
 use crate::instance::psql::{self, Format};
+use crate::instance::session_options::to_work;
 use crate::policy::login::{Place, places};
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::Role;
@@ -178,7 +178,7 @@ fn psql(instance: &Instance, deadline: Deadline) -> Option<Program> {
     let (owner, place) = (instance.owner().ok()?, certain_place(instance)?);
     let conninfo = format!("replication=database application_name=pgbaton requirepeer={}", owner.name());
     let program = psql::program(instance, &owner, Format::Rows)
-        .variable("PGOPTIONS", options(deadline.remaining(), data_directory::major_version(instance)))
+        .variable("PGOPTIONS", to_work(Some(deadline.remaining()), data_directory::major_version(instance)))
         .variable("PGDATABASE", &instance.parameters.pgdatabase);
     let program =
         program.args(["-v", "ON_ERROR_STOP=1", "-P", &format!("null={NULL}"), "-U", &instance.parameters.pguser]);

@@ -99,7 +99,6 @@ pub fn receiver_addresses(session: &Session, deadline: Deadline) -> Vec<(String,
 fn loaded(row: &Row) -> Option<Loaded> {
     let origin = match (row.text("source")?, row.text("sourcefile")) {
         ("command line", _) => Origin::CommandLine,
-        ("default", _) => Origin::Elsewhere,
         (_, Some(file)) if !file.ends_with(NAME) => Origin::Elsewhere,
         _ => Origin::SharedOrUnknown,
     };

@@ -16,6 +16,7 @@ use postgres::{Client, Config, NoTls};
 use super::error::SqlError;
 use crate::instance::Instance;
 use crate::instance::files::{as_owner, pidfile};
+use crate::instance::session_options::to_work;
 use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning, password};
 use crate::sys::Deadline;
 
@@ -24,42 +25,6 @@ const PASSWORD_FILE: &str = ".pgpass";
 
 /// The size limit for the password file.
 const LONGEST_PASSWORD_FILE: u64 = 1 << 20;
-
-/// Session settings that override those of the role or database, which could block a query or change its result. Every
-/// role may set them.
-const SETTINGS: [&str; 14] = [
-    "search_path=pg_catalog",
-    "role=none",
-    // Hot standbys refuse serializable transactions.
-    "default_transaction_isolation=read\\ committed",
-    "default_transaction_read_only=off",
-    "default_transaction_deferrable=off",
-    "idle_in_transaction_session_timeout=0",
-    "synchronous_commit=local",
-    // A missing library in the role's settings would end its sessions.
-    "local_preload_libraries=",
-    // A denied query must not end the session.
-    "exit_on_error=off",
-    "row_security=on",
-    "client_min_messages=warning",
-    // No parallel workers: there may be no slots for them.
-    "max_parallel_workers_per_gather=0",
-    "jit=off",
-    "standard_conforming_strings=on",
-];
-
-/// More such settings, each with the first version that has it.
-const NEWER_SETTINGS: [(&str, u32); 2] = [("idle_session_timeout=0", 14), ("transaction_timeout=0", 17)];
-
-/// The session settings as options, for a server of this version. It cancels what takes longer than `bound`.
-pub(super) fn options(bound: Duration, version: Option<u32>) -> String {
-    let ms = bound.as_millis().max(1);
-    let timeouts = [format!("statement_timeout={ms}"), format!("lock_timeout={ms}")];
-    let newer = NEWER_SETTINGS.iter().filter(|(_, since)| version.is_some_and(|version| version >= *since));
-    let settings = SETTINGS.iter().copied().chain(newer.map(|(setting, _)| *setting));
-    let all = timeouts.iter().map(String::as_str).chain(settings).map(|setting| format!("-c {setting}"));
-    all.collect::<Vec<_>>().join(" ")
-}
 
 /// What a login needs to know.
 #[derive(Clone, Debug)]
@@ -113,7 +78,7 @@ impl Login {
         let bound = self.bound.max(Duration::from_millis(1));
         let mut config = Config::new();
         config.host(&self.host).port(self.port).user(name(&self.user)).dbname(name(&self.database));
-        config.connect_timeout(bound).application_name("pgbaton").options(&options(bound, self.version));
+        config.connect_timeout(bound).application_name("pgbaton").options(&to_work(Some(bound), self.version));
         config
     }
 
@@ -384,19 +349,6 @@ mod tests {
     fn what_is_no_answer_is_none() {
         let login = Login { bound: Duration::from_millis(200), ..says(b"") };
         assert_eq!(login.first_reply(login.bound), None);
-    }
-
-    #[test]
-    fn settings_that_a_version_does_not_know_are_not_given() {
-        let options = |version| options(Duration::from_millis(7), version);
-        assert!(options(None).starts_with("-c statement_timeout=7 -c lock_timeout=7 -c search_path=pg_catalog"));
-        for (version, idle, transaction) in
-            [(None, false, false), (Some(13), false, false), (Some(14), true, false), (Some(17), true, true)]
-        {
-            let options = options(version);
-            assert_eq!(options.contains("idle_session_timeout=0"), idle, "{version:?}");
-            assert_eq!(options.contains(" transaction_timeout=0"), transaction, "{version:?}");
-        }
     }
 
     #[test]

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use super::marker::as_owner;
-use super::programs::{BETWEEN_ANSWERS, SESSION};
+use super::programs::BETWEEN_ANSWERS;
 use crate::instance::directories::tree;
 use crate::instance::files::{control, data_directory, pidfile};
 use crate::instance::server::connect;
+use crate::instance::session_options::to_work;
 use crate::instance::{Instance, Session, SqlError};
 use crate::policy::upgrade::checks::{Database, KEEPS_STATISTICS};
 use crate::sys::{Deadline, Group, Program, Progress};
@@ -167,10 +168,7 @@ fn unanalyzed_parents(instance: &Instance, deadline: Deadline) -> Result<Vec<(St
 fn vacuumdb(instance: &Instance, arguments: &[&str], on_interrupt: &dyn Fn()) -> Result<(), String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     let program = as_client(instance, Program::new(instance.program("vacuumdb")).owned_by(&owner))?;
-    // vacuumdb leaves this one on, unlike pg_dump. An older server would refuse a login that names it.
-    let has_timeout = data_directory::major_version(instance).is_some_and(|major| major >= 17);
-    let options = if has_timeout { format!("{SESSION} -c transaction_timeout=0") } else { SESSION.to_owned() };
-    let program = program.variable("PGOPTIONS", options).args(arguments);
+    let program = program.variable("PGOPTIONS", to_work(None, data_directory::major_version(instance))).args(arguments);
     let group = Group::start(&program, |_| ()).map_err(|cause| program.not_started(cause).to_string())?;
     let mut group = group.finished_on_interrupt();
     loop {

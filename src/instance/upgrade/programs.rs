@@ -14,6 +14,7 @@ use crate::instance::directories::paths::resolve;
 use crate::instance::files::io::beside;
 use crate::instance::process::procfs::process_ids;
 use crate::instance::process::{environment, shutdown};
+use crate::instance::session_options::to_work;
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::upgrade::checks::Database;
 use crate::policy::upgrade::output;
@@ -23,10 +24,6 @@ use crate::types::{given_settings, split_words};
 
 /// The programs that log in to the databases.
 const CLIENTS: [&str; 3] = ["psql", "pg_dumpall", "pg_upgrade"];
-
-/// Overrides what a database or role sets for its clients. No standby may be there yet to confirm a commit.
-pub(super) const SESSION: &str = "-c synchronous_commit=local -c default_transaction_read_only=off \
-    -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c role=none";
 
 /// The number in the name of a socket in the work directory.
 pub(super) const PORT: &str = "50432";
@@ -93,7 +90,8 @@ impl Programs<'_> {
     pub(super) fn program(instance: &Instance, name: &str) -> Result<Program, String> {
         let owner = instance.owner().map_err(|error| error.to_string())?;
         let program = environment::as_server(instance, Program::new(instance.program(name)).owned_by(&owner));
-        Ok(if CLIENTS.contains(&name) { program.variable("PGOPTIONS", SESSION) } else { program })
+        // They log in to servers of both versions.
+        Ok(if CLIENTS.contains(&name) { program.variable("PGOPTIONS", to_work(None, None)) } else { program })
     }
 
     pub(super) fn run(&self, program: &Program) -> Result<(), String> {

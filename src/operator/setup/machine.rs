@@ -19,6 +19,7 @@ use crate::sys::{Deadline, Pace, Program, read_text, selinux};
 use crate::types::NodeName;
 
 pub(super) const COROSYNC_CONF: &str = crate::cluster::corosync::CONFIGURATION;
+const IPADDR2: &str = "/usr/lib/ocf/resource.d/heartbeat/IPaddr2";
 /// For each unit: the text of its drop-in, and what that is for.
 const DROP_INS: [(&str, &str, &str); 3] = [
     (
@@ -41,8 +42,15 @@ pub(super) fn plain_name(text: &str) -> Result<NodeName, &'static str> {
 }
 
 pub(super) fn has_program(name: &str) -> bool {
-    let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin";
+    let path = std::env::var("PATH").unwrap_or_default();
     path.split(':').any(|directory| Path::new(directory).join(name).is_file())
+}
+
+/// The machine's own `LANG`. That of a login may have come with ssh from a machine with other locales.
+pub(super) fn locale() -> Option<String> {
+    let text = ["/etc/locale.conf", "/etc/default/locale"].into_iter().find_map(|file| read_text(file).ok())?;
+    let value = text.lines().rev().find_map(|line| line.trim().strip_prefix("LANG="))?;
+    Some(value.trim_matches(['"', '\'']).to_owned())
 }
 
 /// Corosync would form a cluster of each node alone on a loopback address.
@@ -58,6 +66,11 @@ pub(super) fn check_name(node: &NodeName) -> Result<(), Error> {
 
 /// The virtual address has to be free, and in a network of this node.
 pub(super) fn check_address(address: IpAddr, port: u16) -> Result<(), Error> {
+    if !Path::new(IPADDR2).exists() {
+        return Err(refused(format!(
+            "there is no {IPADDR2} for the address; install resource-agents on all nodes, or on Ubuntu resource-agents-base"
+        )));
+    }
     let route = Program::new("ip").args(["route", "get", &address.to_string()]).run(soon());
     if route.as_ref().map_or(true, |route| route.contains(" via ")) {
         return Err(refused(format!(

@@ -11,6 +11,7 @@ use super::standbys::named;
 use super::tls::Identity;
 use crate::instance::prepared::filled_tls_directory;
 use crate::instance::psql::{self, Format};
+use crate::instance::session_options::to_work;
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::{Encryption, SELF_SIGNED};
 use crate::policy::site::upstream::is_for_other_site;
@@ -144,7 +145,8 @@ impl<'a> Source<'a> {
 
     /// It takes the password from the passfile.
     pub(super) fn psql(&self) -> Call {
-        self.client.call("psql").args(["-Xq", "-vON_ERROR_STOP=1", "-d", self.session.expose()]).args(self.options())
+        let psql = self.client.call("psql").args(["-Xq", "-vON_ERROR_STOP=1", "-d", self.session.expose()]);
+        psql.args(self.options()).in_session(&self.session.with("options", &to_work(None, None)))
     }
 
     fn ask(&self, sql: &str) -> Result<String, String> {
@@ -159,6 +161,7 @@ impl<'a> Source<'a> {
     fn ask_in(&self, session: &Conninfo, sql: &str) -> Result<String, String> {
         let psql = psql::program(&self.client.instance, &self.client.owner, Format::Values);
         let psql = self.login.password.iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", *password));
+        let session = session.with("options", &to_work(None, None));
         let psql = psql.variable("PGCONNECT_TIMEOUT", "10").args(["-d", session.expose(), "-c", sql]);
         let output = psql.args(self.options()).output(soon()).map_err(|error| error.to_string())?;
         if output.status.success() {

@@ -63,7 +63,12 @@ impl Via {
         let (wait, ignored) = (self.wait.as_secs().max(1), self.invocation.ignored.words().join(" "));
         let line = format!("{shield}{} {words} --yes --wait {wait}s {ignored}", self.command);
         let failed = |why: &str| Exit::Attention.because(format!("the command of --via failed: {why}"));
-        let output = Program::new("sh").args(["-c", &line]).output(Deadline::after(self.wait + MARGIN));
+        // The command is the caller's own, and may need its variables.
+        let mut shell = Program::new("sh").args(["-c", &line]);
+        for (name, value) in &self.invocation.callers_variables.0 {
+            shell = shell.variable(name.to_string_lossy(), value.to_string_lossy());
+        }
+        let output = shell.output(Deadline::after(self.wait + MARGIN));
         let output = output.map_err(|error| failed(&error.to_string()))?;
         // A login may print a greeting first.
         let object = output.stdout.find("{\n").and_then(|at| serde_json::from_str::<Value>(&output.stdout[at..]).ok());

@@ -116,8 +116,9 @@ impl<'a> Run<'a> {
         let [rehearsal, outage, held] =
             [times.rehearsal, times.outage, times.held].map(|it| it.map(|it| it.as_millis()));
         let to = self.arguments.to;
-        let object =
+        let mut object =
             json!({"outcome": outcome, "to": to, "rehearsal_ms": rehearsal, "outage_ms": outage, "held_ms": held});
+        object["changed"] = (!["none", "checked"].contains(&outcome)).into();
         self.context.json("upgrade", object);
         Exit::Done
     }

@@ -11,6 +11,7 @@ use std::process::Command;
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, as_owner_of_files, bindir, major_version, run};
 use crate::support::processes::signal;
+use crate::support::tools::{pgbaton_with, reading, scripted};
 use crate::support::wait_until;
 use nix::sys::signal::Signal;
 
@@ -23,8 +24,8 @@ fn options(node: &Node) -> String {
 
 /// What root is told. The exit code must say the same.
 fn health(node: &Node, arguments: &str) -> String {
-    let mut command = Command::new(PGBATON);
-    command.env("PATH", node.data.with_file_name("tools"));
+    let tools = fs::read_dir(node.data.with_file_name("tools")).unwrap().map(|tool| scripted(&tool.unwrap().path()));
+    let mut command = pgbaton_with(&node.data.with_file_name("for-health"), tools);
     let output = command.args(format!("health {arguments} {}", options(node)).split(' ')).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     assert_eq!(output.status.code(), Some(i32::from(!text.starts_with("yes"))), "{output:?}");
@@ -225,8 +226,9 @@ fn metrics_to(node: &Node, file: &Path) -> Command {
         node.data
     );
     fs::write(&cib, text).unwrap();
-    let mut command = unit("pgbaton-metrics.service", "${METRICS_FILE}", file.to_str().unwrap());
-    command.env("CIB_file", cib).args(["--timeout", "20"]);
+    let of_unit = unit("pgbaton-metrics.service", "${METRICS_FILE}", file.to_str().unwrap());
+    let mut command = pgbaton_with(&node.data.with_file_name("for-metrics"), reading(&cib));
+    command.args(of_unit.get_args()).args(["--timeout", "20"]);
     command
 }
 

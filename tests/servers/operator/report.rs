@@ -1,7 +1,5 @@
 //! `report` on the logs of a real server, whose client has put a mark wherever a value can stand.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use nix::sys::signal::Signal;
@@ -9,6 +7,7 @@ use nix::sys::signal::Signal;
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, bindir, major_version, run};
 use crate::support::processes::signal;
+use crate::support::tools::pgbaton_with;
 use crate::support::wait_until;
 
 const LOG_EVERYTHING: &str = "log_statement = all\nlog_min_duration_statement = 0\nlog_connections = on\n\
@@ -33,11 +32,7 @@ fn report(node: &Node, options: &[&str]) -> String {
         bindir().display(),
         node.data.display()
     );
-    fs::create_dir_all(&tools).unwrap();
-    fs::write(tools.join("cibadmin"), format!("#!/bin/sh\necho '{cib}'\n")).unwrap();
-    fs::set_permissions(tools.join("cibadmin"), fs::Permissions::from_mode(0o755)).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pgbaton"));
-    command.env("PATH", format!("{}:/usr/bin:/bin", tools.display()));
+    let mut command = pgbaton_with(&tools, [("cibadmin".to_owned(), format!("echo '{cib}'"))]);
     run(command.args(["report", "--print", "--timeout", "2"]).args(options))
 }
 

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::support::cluster::Cluster;
 use crate::support::node::{Node, as_owner_of_files, bindir, change_notes, major_version, run};
+use crate::support::tools::{pgbaton_with, reading, scripted};
 use crate::support::trace::executed_by;
 use crate::support::volume::SmallVolume;
 use crate::support::{report_skipped, wait_until};
@@ -82,11 +83,8 @@ pub(super) fn pgbaton(node: &Node) -> Command {
         state(2, "srv2", "start"),
     );
     fs::write(&cib, text).unwrap();
-    if fs::create_dir(&tools).is_ok() {
-        symlink("../tools/attrd_updater", tools.join("attrd_updater")).unwrap();
-    }
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pgbaton"));
-    command.env("CIB_file", cib).env("PATH", format!("{}:/usr/sbin:/usr/bin", tools.display()));
+    let attributes = scripted(&node.data.with_file_name("tools").join("attrd_updater"));
+    let mut command = pgbaton_with(&tools, reading(&cib).into_iter().chain([attributes]));
     command.args(["--timeout", "30"]);
     command
 }
@@ -401,6 +399,7 @@ fn the_timer_computes_the_issues_once_a_minute_and_shows_a_failure() {
     assert_eq!((metric(&first, "issues_known"), metric(&first, r#"id="unmonitored",severity="error""#)), (1, 1));
 
     let broken = node.data.with_file_name("attributes-only").join("crm_mon");
+    fs::remove_file(&broken).unwrap();
     symlink("/usr/bin/false", broken).unwrap();
     let time = metric(&first, "issues_timestamp_seconds");
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();

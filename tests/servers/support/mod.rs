@@ -11,6 +11,7 @@ pub(crate) mod node;
 pub(crate) mod processes;
 pub(crate) mod rejoin;
 pub(crate) mod synchronous;
+pub(crate) mod tools;
 pub(crate) mod trace;
 pub(crate) mod transition;
 pub(crate) mod volume;
