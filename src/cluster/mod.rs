@@ -20,6 +20,7 @@ pub mod fencer;
 pub mod formats;
 pub mod heartbeats;
 pub mod held;
+pub mod influences;
 pub mod members;
 pub mod overruling;
 pub mod parameter;
@@ -148,8 +149,8 @@ fn complete(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<
 pub const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
 
 /// The parts of the CIB at this XPath. It fails if there are none.
-fn query_cib(path: &str, deadline: Deadline) -> Result<String, ClusterError> {
-    Ok(Program::new("cibadmin").args(["--query", "--xpath", path]).run(bounded(deadline))?)
+fn query_cib(path: &str, deadline: Deadline) -> Result<String, ProgramError> {
+    Program::new("cibadmin").args(["--query", "--xpath", path]).run(bounded(deadline))
 }
 
 /// The seconds that one call of a cluster tool may take. An agent must keep time for its other steps.

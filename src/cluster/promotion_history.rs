@@ -126,9 +126,10 @@ fn history_text(newest: &Promotion, earlier: &[Promotion]) -> String {
 /// Reads the promotion history, and what may have moved the primary from one node to the other.
 pub fn read(cluster: &Cluster, from: &NodeName, to: &NodeName, deadline: Deadline) -> Result<Found, ClusterError> {
     let (resource, set) = (&cluster.resource, set_name(cluster));
+    let clone = format!("//clone[primitive/@id='{resource}']/@id");
     let path = format!(
         "/cib/configuration/nodes|//cluster_property_set[@id='{set}']|//node_state[@uname='{from}']\
-         |//rsc_location[@rsc=//clone[primitive/@id='{resource}']/@id]"
+         |//rsc_location[@rsc={clone} or @rsc=//rsc_colocation[@with-rsc={clone}]/@rsc]"
     );
     let xml = super::query_cib(&path, deadline)?;
     let document = xml_document(&xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;

@@ -51,13 +51,18 @@ fn read_status(root: &Element, cib: &Cib, definition: &Definition) -> Result<Sta
     if is_read { Ok(status) } else { Err(ClusterError::Rejected("crm_mon")) }
 }
 
-/// What Pacemaker would do, if these nodes were lost. Where it runs its fence devices is left out.
+/// What Pacemaker would do, if these nodes were lost.
 pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Planned>, ClusterError> {
     let (root, _) = simulate(&having_lost(cib, lost), "--run", deadline)?;
+    Ok(steps(cib, &root))
+}
+
+/// Where Pacemaker runs its fence devices is left out.
+fn steps(cib: &Cib, simulation: &Element) -> Vec<Planned> {
     let primitives = cib.root.all("primitive");
     let is_device = |id: &str| primitives.iter().any(|it| it.get("id") == id && it.get("class") == "stonith");
-    let steps = root.at("actions").into_iter().flat_map(|list| &list.children).map(planned);
-    Ok(steps.filter(|step| !is_device(&step.resource)).collect())
+    let steps = simulation.at("actions").into_iter().flat_map(|list| &list.children).map(planned);
+    steps.filter(|step| !is_device(&step.resource)).collect()
 }
 
 /// What `--node-fail` is meant to do; with Pacemaker 3.0.0 that has no effect here. `in_ccm` is a boolean up to 2.1.6,
@@ -70,11 +75,11 @@ fn having_lost(cib: &Cib, lost: &[NodeName]) -> Cib {
     })
 }
 
-/// The CIB after Pacemaker has carried out its plan, if every action succeeds.
-pub fn outcome(cib: &Cib, deadline: Deadline) -> Result<Cib, ClusterError> {
-    let (_, output) = simulate(cib, "--simulate", deadline)?;
+/// Pacemaker's plan, and the CIB after that if every action succeeds.
+pub fn outcome(cib: &Cib, deadline: Deadline) -> Result<(Vec<Planned>, Cib), ClusterError> {
+    let (root, output) = simulate(cib, "--simulate", deadline)?;
     let text = std::fs::read_to_string(output.path()).unwrap_or_default();
-    Cib::parse(&text).ok_or(ClusterError::Output("crm_simulate --save-output"))
+    Ok((steps(cib, &root), Cib::parse(&text).ok_or(ClusterError::Output("crm_simulate --save-output"))?))
 }
 
 /// Without a file for its output, the tool would make a shadow CIB.

@@ -71,7 +71,7 @@ pub fn is_erased(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Resu
 fn entry_in_configuration(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<String, ProgramError> {
     let name = score_name(cluster);
     let path = format!("//node_state[@uname='{node}']/transient_attributes//nvpair[@name='{name}']");
-    Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))
+    super::query_cib(&path, deadline)
 }
 
 pub fn score_name(cluster: &Cluster) -> String {

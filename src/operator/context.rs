@@ -177,7 +177,7 @@ impl Context {
     pub fn json(&self, command: &str, mut object: Value) {
         object["seen_from"] = self.snapshot.here.as_ref().map(ToString::to_string).into();
         object["resource"] = self.definition.resource.as_str().into();
-        self.out.json(command, object);
+        self.invocation.json(command, object);
     }
 
     /// The exit code of a command that has shown what it could: 102 if the cluster is down, else the given one.
@@ -204,12 +204,18 @@ fn choose(cib: &Cib, named: Option<&str>) -> Result<Definition, Error> {
     let all = cib.resources();
     let defined = all.iter().filter(|id| id.parse::<NodeName>().is_ok()).filter_map(|id| cib.definition(id));
     let mut meant = defined.filter(|it| named.is_none_or(|name| name == it.resource || name == it.clone));
+    let is_named =
+        |id: &&&str| named.is_none_or(|name| name == **id || cib.outermost(id).is_some_and(|it| it.get("id") == name));
+    let odd = all.iter().filter(is_named).find(|id| id.parse::<NodeName>().is_err()).map(|id| excerpt(id));
     let all = all.join(", ");
     Err(match (meant.next(), meant.next(), named) {
         (Some(one), None, _) => return Ok(one),
         (Some(_), ..) => {
             Exit::SeveralResources.because(format!("there are several resources: {all}; name one with -r"))
         }
+        (None, ..) if let Some(id) = odd => Exit::NoSuchResource.because(format!(
+            "the agent runs no resource whose id has other characters than ASCII, as '{id}' has; define it under another id"
+        )),
         (None, _, Some(name)) if !all.is_empty() => {
             Exit::NoSuchResource.because(format!("pgbaton has no resource '{}'; name one of {all}", excerpt(name)))
         }

@@ -2,7 +2,7 @@
 
 use crate::types::{Element, for_shell};
 
-fn create(constraint: &Element) -> String {
+pub fn create(constraint: &Element) -> String {
     format!("cibadmin --create --scope constraints --xml-text {}", for_shell(&constraint.to_string()))
 }
 

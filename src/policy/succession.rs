@@ -4,9 +4,10 @@
 //! |---|---|---|
 //! | was the other site | stored as a cold start, shown as an activation | a person's intent |
 //! | is this node, on the first timeline, with an intent | stored as a cold start, shown as an upgrade | that intent |
+//! | is this node | in place, or cold start | a person's intent, or else its failed action |
 //! | was not seen since this instance was started | cold start | |
-//! | served until its demotion | switchover, or in place | a person's intent, or else what moved it |
-//! | did not | failover, or in place | its failed action, or else that it was lost |
+//! | served until its demotion | switchover | a person's intent, or else what moved it |
+//! | did not | failover | its failed action, or else that it was lost |
 //!
 //! A handover or an intent counts only for the timeline that it names, and an intent only until it lapses.
 
@@ -52,12 +53,11 @@ pub fn entry(record: &Record, before: Option<&Record>, facts: PromotionFacts) ->
         (None, _, Some(intent)) if left == Some(Timeline(1)) && previous.as_ref() == Some(&record.primary) => {
             (Some(intent.who), intent.why)
         }
-        (None, _, _) => (None, None),
         (Some(_), Some(_), Some(intent)) => (Some(intent.who), intent.why),
+        _ if previous.as_ref() == Some(&record.primary) => (None, facts.causes.failure),
+        (None, _, _) => (None, None),
         (Some(_), Some(_), None) => (None, facts.causes.moved_by),
-        (Some(node), None, _) => {
-            (None, facts.causes.failure.or_else(|| (*node != record.primary).then(|| format!("{node} lost"))))
-        }
+        (Some(node), None, _) => (None, facts.causes.failure.or_else(|| Some(format!("{node} lost")))),
     };
     Promotion {
         timeline: record.history.last().timeline,

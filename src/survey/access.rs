@@ -6,7 +6,8 @@ use std::net::{IpAddr, TcpStream};
 use super::overview::{instance, route};
 use crate::instance::admission;
 use crate::instance::handshake::{BRIEF, FOR_A_LOST_PACKET, is_accepted};
-use crate::instance::peer::{BOTH, SETTINGS, SQL};
+use crate::instance::peer::{BOTH, SQL};
+use crate::instance::session_options::to_ask_as_client;
 use crate::policy::clients::listening::has_wildcard_for;
 use crate::policy::findings::facts::{Admission, ClusterFacts};
 use crate::policy::overview::facts::Overview;
@@ -60,8 +61,9 @@ pub(super) fn admission(overview: &Overview, deadline: Deadline) -> Result<Admis
     let ask = move || {
         let instance = instance(source, &definition)?;
         let route = route(&instance, host.as_deref(), deadline)?;
-        // In a session that is read-only if a client's would be.
-        route.ask_with(SETTINGS, &instance, &[BOTH, SQL], &admission::statements(), deadline).map_err(Silence::from)
+        route
+            .ask_with(&to_ask_as_client(), &instance, &[BOTH, SQL], &admission::statements(), deadline)
+            .map_err(Silence::from)
     };
     let answer = in_time(deadline, ask).unwrap_or_else(|| Err(Complaint::unanswered(time_limit).into()));
     let answer = answer.map_err(|silence| silence.about(&primary.name))?;

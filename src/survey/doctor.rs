@@ -67,7 +67,9 @@ fn backup_tool(facts: &ClusterFacts, deadline: Deadline) -> Known<BackupTool> {
     // Not every program delivers a partial segment, or the history file of a backup.
     let name = name.filter(|name| name.len() == 24 || name.ends_with(".history"));
     let instance = Instance::new(&facts.parameters, facts.resource());
+    let has_archive = primary.is_some();
     let examine = move || BackupTool {
+        is_confined: has_archive && selinux::confines(&instance.program("postgres")),
         mistake: archive::mistake_in_archive_command(&instance, deadline),
         not_delivered: name.filter(|name| archive::try_restore_command(&instance, name, 3, deadline) > Some(0)),
     };

@@ -3,7 +3,7 @@
 //! | function | adds | costs |
 //! |---|---|---|
 //! | [`from_cib`] | all that the CIB has | nothing |
-//! | [`for_status`] | the servers' answers, the agents' reports, the other site | a connection to each server, and a second to the primary |
+//! | [`for_status`] | the servers' answers, the agents' reports, the other site | a connection to each server, a second to the primary, and simulations if other resources are tied to it |
 //! | [`for_move`] | the servers' settings, whether this node may stream from each, and its own files | two more |
 //! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
 
@@ -14,7 +14,8 @@ use std::time::Instant;
 use super::node::{Node, ONE_LOOK};
 use super::snapshot::Snapshot;
 use super::{
-    access, configuration, doctor, next_start, overview, pgbouncer, planned_move, replay_time, site, warnings,
+    access, configuration, doctor, next_start, overview, pgbouncer, placement, planned_move, replay_time, site,
+    warnings,
 };
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
@@ -72,6 +73,17 @@ pub fn for_status(
     program: String,
     deadline: Deadline,
 ) -> Result<ClusterFacts, ClusterError> {
+    for_status_and(snapshot, definition, program, deadline, |_| ())
+}
+
+/// Gathers `more` while the scheduler is asked, which may take all the time there is.
+fn for_status_and(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    program: String,
+    deadline: Deadline,
+    more: impl FnOnce(&mut ClusterFacts),
+) -> Result<ClusterFacts, ClusterError> {
     let share = |sixths: u32| deadline.at_most(deadline.remaining() * sixths / 6);
     let (of_agents, of_other_site) = (share(4), share(5));
     let of_attributes = || {
@@ -102,10 +114,15 @@ pub fn for_status(
     facts.closed = access::closed_addresses(&facts);
     add_this_machine(&mut facts, share(5));
     facts.paused_by_hand = super::pause::paused_by_hand(&facts.overview, share(3));
-    let of_servers =
-        || concurrently(|| access::silent_ports(&facts, deadline), || access::admission(&facts.overview, share(5)));
-    ((facts.silent_ports, facts.admission), facts.node_warnings) =
-        concurrently(of_servers, || warnings::gather(&snapshot.cib, &facts.overview, deadline));
+    let status = facts.overview.status.clone();
+    let of_scheduler = || placement::obstacles(&snapshot.cib, definition, &status, deadline);
+    (facts.obstacles, ()) = concurrently(of_scheduler, || {
+        let of_servers =
+            || concurrently(|| access::silent_ports(&facts, deadline), || access::admission(&facts.overview, share(5)));
+        ((facts.silent_ports, facts.admission), facts.node_warnings) =
+            concurrently(of_servers, || warnings::gather(&snapshot.cib, &facts.overview, deadline));
+        more(&mut facts);
+    });
     Ok(facts)
 }
 
@@ -136,7 +153,10 @@ pub fn for_move(
     program: String,
     deadline: Deadline,
 ) -> Result<ClusterFacts, ClusterError> {
-    let mut facts = for_status(snapshot, definition, program, deadline)?;
+    for_status_and(snapshot, definition, program, deadline, |facts| add_for_move(facts, deadline))
+}
+
+fn add_for_move(facts: &mut ClusterFacts, deadline: Deadline) {
     let seen = Instant::now();
     let own_files = begin_examining_files(&facts.overview, deadline);
     // One after the other, to take no more than one of a server's WAL senders.
@@ -148,7 +168,6 @@ pub fn for_move(
     }
     facts.replay_times = replay_time::estimate(&facts.overview, seen, deadline);
     facts.next_starts.extend(own_files.wait(deadline).flatten());
-    Ok(facts)
 }
 
 /// The agent's report may be a monitor old, and the administrator may just have edited these files. The thread is left

@@ -22,6 +22,7 @@ pub mod own_warnings;
 mod pause;
 pub mod peers;
 pub mod pgbouncer;
+pub mod placement;
 pub mod planned_move;
 pub mod position;
 pub mod primary;

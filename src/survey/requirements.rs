@@ -268,7 +268,7 @@ pub fn advice_on_version(node: &Node) -> Option<String> {
             "bindir is /usr/bin, which leads to the highest version that is installed; set it to {own}"
         ));
     }
-    let found = installation::installed_for(&node.parameters.system_user, Some(bindir)).ok()?.pop()?.major;
+    let found = installation::major_in_bindir(&node.instance)?;
     (found != major).then(|| {
         format!(
             "bindir has PostgreSQL {found}, and the data is of {major}, so the server will not start; correct bindir"

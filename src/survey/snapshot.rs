@@ -27,7 +27,7 @@ pub struct Snapshot {
 /// Why there is no CIB to look at.
 #[derive(Debug)]
 pub enum Unavailable {
-    /// The user is neither root nor in `haclient`.
+    /// The user is neither root nor in `haclient`, or the ACLs let that user read nothing.
     Forbidden,
     /// The cluster does not run here, and its file cannot be read.
     Down,
@@ -45,7 +45,7 @@ impl Snapshot {
         }
         let (cib, source) = match Cib::query(deadline) {
             Ok(cib) => (cib, Source::Live),
-            Err(_) if is_shut_out() => return Err(Unavailable::Forbidden),
+            Err(error) if is_shut_out() || has_status(&error, INSUFFICIENT_PRIV) => return Err(Unavailable::Forbidden),
             Err(error) if !is_down(&error) => return Err(Unavailable::Silent(error)),
             Err(_) => (read(Path::new(crate::cluster::ON_DISK)).map_err(|_| Unavailable::Down)?, Source::Disk),
         };
@@ -80,12 +80,17 @@ fn is_shut_out() -> bool {
     !is_root() && !Group::from_name("haclient").ok().flatten().is_none_or(is_member)
 }
 
-/// The tool is not installed, or ends with `CRM_EX_DISCONNECT`.
+/// The tool is not installed, or cannot connect.
 fn is_down(error: &ClusterError) -> bool {
-    match error {
-        ClusterError::Program(ProgramError::Failed { status, .. }) => status.code() == Some(102),
-        other => matches!(other, ClusterError::Program(ProgramError::Start { .. })),
-    }
+    has_status(error, DISCONNECT) || matches!(error, ClusterError::Program(ProgramError::Start { .. }))
+}
+
+/// Of `crm_exit_t`. The first is the answer to a user whom the ACLs give no role.
+const INSUFFICIENT_PRIV: i32 = 4;
+const DISCONNECT: i32 = 102;
+
+fn has_status(error: &ClusterError, code: i32) -> bool {
+    matches!(error, ClusterError::Program(ProgramError::Failed { status, .. }) if status.code() == Some(code))
 }
 
 /// Nearly always the host name. Asking the controller costs a program, and fails when that is down or hangs.

@@ -75,7 +75,7 @@ pub(super) const DUTIES: &[Duty] = &[
     Any(secs(9), Other, Logs(|it| next_start::examine(it.cx, it.session.as_ref(), it.every))),
     Any(secs(9), Other, Logs(|it| reachability::try_ports(it.cx, it.role, it.session.as_ref(), it.every))),
     // The sample includes what the archive has just noted.
-    Any(secs(60), Other, Logs(|it| warnings::sample(it.cx, it.session.as_ref(), it.every))),
+    Any(secs(60), Other, Logs(|it| warnings::sample(it.cx, it.role, it.session.as_ref(), it.every))),
     Primary(secs(10), Other, Logs(|it| warnings::compare_collations(it.cx, it.every))),
     // With a monitor every 2 s, every connection that is 10 s old is listed.
     AnyPrimary(secs(5), Other, Logs(|it| listing::send_to_standbys(it.cx, it.session.as_ref(), it.every))),

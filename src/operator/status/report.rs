@@ -218,7 +218,8 @@ impl Report {
         let primary = self.overview.server(&self.overview.primary().filter(|it| *it != member)?.name)?;
         let is_on_record =
             self.overview.records.sync_record.present().map(|sync_record| sync_record.nodes.contains(&member.name));
-        match primary.senders.iter().find(|(name, _)| member.name.is_named(name)) {
+        match primary.senders.iter().filter(|(name, _)| member.name.is_named(name)).min_by_key(|(_, it)| it == "async")
+        {
             Some((_, state)) if !state.is_empty() => Some(state),
             _ if primary.standby_names.as_deref() == Some("") => Some("async"),
             _ if self.overview.is_silent(&member.name) => None,

@@ -21,6 +21,7 @@ use crate::operator::invocation::Invocation;
 use crate::operator::one_at_a_time;
 use crate::operator::one_at_a_time::Repeated;
 use crate::policy::overview::definition::Move;
+use crate::policy::overview::moves::is_spent;
 use crate::types::{Moment, NodeName};
 use plan::Plan;
 
@@ -100,6 +101,8 @@ enum Mode {
     Finish(Context, Move),
     /// The standbys cannot reach the primary, so it cannot hand over.
     Unreachable(Context, unreachable::Plan),
+    /// The target is the primary already.
+    Done(Context, NodeName),
     DryRun(Context),
     Now(Context),
 }
@@ -110,6 +113,11 @@ fn switch_over(invocation: &Invocation, arguments: &Arguments) -> Outcome {
         Mode::Schedule(context, at) => for_later(&context, arguments, at),
         Mode::Finish(context, left) => unfinished::finish(&context, &left, arguments.wait),
         Mode::Unreachable(context, plan) => from_unreachable(&context, arguments, &plan),
+        Mode::Done(context, node) => {
+            context.out.say(&format!("{node} is the primary already."));
+            context.json("switchover", json!({"from": node, "to": node, "dry_run": arguments.dry_run, "warnings": []}));
+            Ok(Exit::Done)
+        }
         Mode::DryRun(context) => dry_run(&context, arguments),
         Mode::Now(context) => now(context, arguments),
     }
@@ -135,11 +143,22 @@ fn mode(invocation: &Invocation, arguments: &Arguments) -> Result<Mode, Error> {
     if let Some(at) = arguments.when.at {
         return Ok(Mode::Schedule(context, at));
     }
+    if let Some(node) = to.map(|name| primary_named(&context, name)).transpose()?.flatten() {
+        return Ok(Mode::Done(context, node));
+    }
     Ok(match unreachable::Plan::make(&context, to)? {
         Some(plan) => Mode::Unreachable(context, plan),
         None if arguments.dry_run => Mode::DryRun(context),
         None => Mode::Now(context),
     })
+}
+
+/// That node, if Pacemaker has it as a working primary, and nothing is about to move it.
+fn primary_named(context: &Context, name: &str) -> Result<Option<NodeName>, Error> {
+    let seen = context.glance()?;
+    let is_leaving = context.definition.moves.iter().any(|it| it.is_switchover && !is_spent(&seen, it));
+    let primary = seen.leader().filter(|it| it.name.as_str() == name && !it.has_failed && it.doing.is_none());
+    Ok(primary.filter(|_| seen.status.has_quorum && !is_leaving).map(|it| it.name.clone()))
 }
 
 fn for_later(context: &Context, arguments: &Arguments, at: Moment) -> Outcome {

@@ -1,22 +1,23 @@
 //! Everything before the first change: the target, Pacemaker's plan, and what the clients would notice.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::cluster::preference::Preference;
-use crate::cluster::{scheduler, site};
+use crate::cluster::site;
 use crate::instance::server_status;
 use crate::operator::context::{Context, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
-use crate::policy::commands::switchover::{check_target, choose_target, movable_primary, surprise};
+use crate::policy::commands::switchover::{check_target, choose_target, movable_primary};
 use crate::policy::findings::gate;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Planned, in_words};
+use crate::policy::overview::placement::{Objection, Obstacle};
 use crate::survey::overview::ask;
+use crate::survey::placement::Trials;
 use crate::sys::now;
-use crate::types::{Moment, NodeName, Role, Score, size};
+use crate::types::{Moment, NodeName, Role, size};
 
 /// A switchover that nothing speaks against.
 pub(super) struct Plan {
@@ -52,8 +53,8 @@ impl Plan {
         let cautions = gate::cautions(&findings, &target.name);
         let (to, until, cib) = (target.name.clone(), (now() + lifetime).into(), &context.snapshot.cib);
         let preference = Preference::new(cib, &context.definition.clone, &to, until);
-        let steps = context.plan_of(&preference.in_copy(cib, true))?;
-        surprise(&before, &steps, &from, &to).map_or(Ok(()), |why| Err(refused_unchanged(why)))?;
+        let trials = Trials::of(cib, &context.definition, &before.status);
+        let steps = context.look(15, |limit| trials.examine(&to, limit))?.map_err(|it| refusal(&it, &to))?;
         // The colocation of a site's address is not mandatory, so a leftover move outweighs it.
         let follows = |id: &String| {
             before.dependents().contains(&(id, Some(&to)))
@@ -65,23 +66,7 @@ impl Plan {
             )));
         }
         let pause = PausePlan::make(context, &before, pausing)?;
-        Plan { from, to, before, preference, until, pause, pausing, lifetime, steps, cautions }.if_it_lasts(context)
-    }
-
-    /// A preference for another node would interrupt the clients a second time, as soon as that node is ranked again.
-    fn if_it_lasts(self, context: &Context) -> Result<Self, Error> {
-        let asked = self.preference.in_copy(&context.snapshot.cib, true);
-        let outcome = context.look(5, |limit| scheduler::outcome(&asked, limit))?;
-        let after = self.preference.in_copy(&outcome, false);
-        let scores = BTreeMap::from([(self.to.clone(), Score::PRIMARY), (self.from.clone(), Score::of_rank(0))]);
-        let next = context.plan_of(&scheduler::supposing(&after, &context.cluster, &scores, true))?;
-        let is_ours = |step: &&Planned| step.resource == context.definition.resource;
-        match next.iter().filter(is_ours).find(|step| step.ends_promoted && step.node != self.to.as_str()) {
-            Some(step) => Err(refused_unchanged(format!(
-                "afterwards Pacemaker would {step}; remove the constraint that prefers it"
-            ))),
-            None => Ok(self),
-        }
+        Ok(Plan { from, to, before, preference, until, pause, pausing, lifetime, steps, cautions })
     }
 
     /// The same switchover, checked again: a person may take any time to confirm, and so may a checkpoint.
@@ -97,12 +82,11 @@ impl Plan {
 
     /// Prints the checks, and returns the warnings among them.
     pub(super) fn present(&self, context: &Context) -> Vec<String> {
-        let checks = [self.target(), Ok(format!("Pacemaker would {}, nothing else", in_words(&self.steps)))];
         let is_here = self.before.here.as_ref() == Some(&self.to);
         let untested =
             is_here.then(|| Err(format!("whether others can log in to {} is only tested from their nodes", self.to)));
-        let all: Vec<_> = checks
-            .into_iter()
+        let all: Vec<_> = std::iter::once(self.target())
+            .chain(self.pacemakers_steps())
             .chain(untested)
             .chain(self.cautions.iter().cloned().map(Err))
             .chain(self.delays().map(Err))
@@ -117,6 +101,20 @@ impl Plan {
         }
         self.pause.present(context);
         all.into_iter().filter_map(Result::err).chain(self.pause.warnings.clone()).collect()
+    }
+
+    /// Pacemaker spreads resources without a stickiness over the nodes, and the address changes their numbers.
+    fn pacemakers_steps(&self) -> Vec<Result<String, String>> {
+        let (tied, others): (Vec<_>, Vec<_>) =
+            self.steps.iter().cloned().partition(|step| self.before.definition.concerns(&step.resource));
+        if others.is_empty() {
+            return vec![Ok(format!("Pacemaker would {}, nothing else", in_words(&tied)))];
+        }
+        let also = format!(
+            "Pacemaker would also {}; a resource-stickiness keeps a resource that is only moved for balance in place",
+            in_words(&others)
+        );
+        vec![Ok(format!("Pacemaker would {}", in_words(&tied))), Err(also)]
     }
 
     fn target(&self) -> Result<String, String> {
@@ -174,4 +172,15 @@ impl Plan {
         let nothing = format!("no base backup, no long transaction and no unarchived WAL on {from}");
         if found.is_empty() { vec![Ok(nothing)] } else { found }
     }
+}
+
+fn refusal(obstacle: &Obstacle, to: &NodeName) -> Error {
+    let words = obstacle.in_words(to.as_str());
+    refused_unchanged(match obstacle.objection {
+        Objection::Busy(_) => format!("{words}; next: crm_resource --wait"),
+        _ if obstacle.causes.is_empty() => {
+            format!("{words}, even without the constraints and defaults; see crm_mon -1rfL")
+        }
+        _ => format!("{words} [placement]; next: {}", obstacle.removal()),
+    })
 }

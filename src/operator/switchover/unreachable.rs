@@ -20,8 +20,8 @@ use crate::policy::election::overruling::Overruling;
 use crate::policy::findings::access::unreached_primary;
 use crate::types::{NodeName, Position, for_shell};
 
-/// What every standby of such a primary has.
-const EFFECTS: [&str; 2] = ["not-streaming", "no-score"];
+/// What every standby of such a primary has, and what holds only a primary that runs.
+const EFFECTS: [&str; 3] = ["not-streaming", "no-score", "placement"];
 
 /// Such a switchover, with nothing against it.
 pub(super) struct Plan {

@@ -10,7 +10,7 @@ use crate::policy::findings::gate::{Forbidden, Operation, permit};
 use crate::policy::findings::views::Findings;
 use crate::policy::overview::commits::is_meant_to_confirm;
 use crate::policy::overview::facts::{Overview, Published, Server};
-use crate::policy::overview::pacemaker::{Member, Planned, Presence};
+use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::types::{NodeName, Role, Score};
 
 /// Why a switchover is not begun.
@@ -73,21 +73,6 @@ pub fn choose_target<'a>(
     match others.find_map(|member| check_target(overview, findings, member).err()) {
         Some(first) => Err(Refusal::NoCandidate(Box::new(first))),
         None => Err(Refusal::NoOtherNode),
-    }
-}
-
-/// Why Pacemaker's plan is not just this switchover, if it is not. Colocated resources may move or restart.
-pub fn surprise(overview: &Overview, plan: &[Planned], from: &NodeName, to: &NodeName) -> Option<String> {
-    let definition = &overview.definition;
-    let is = |step: &Planned, verb: &str, node: &NodeName| {
-        step.resource == definition.resource && step.verb == verb && step.node == node.as_str()
-    };
-    let follows = |step: &Planned| definition.dependents.contains(&step.resource) && step.verb != "stop";
-    let is_expected = |it: &Planned| !it.is_blocked && (is(it, "demote", from) || is(it, "promote", to) || follows(it));
-    match plan.iter().find(|step| !is_expected(step)) {
-        Some(step) => Some(format!("Pacemaker would also {step}; wait until it is idle, or check the constraints")),
-        None if plan.iter().any(|step| is(step, "promote", to)) => None,
-        None => Some(format!("Pacemaker would not promote {to}; see the scores with: crm_simulate -Ls")),
     }
 }
 
@@ -182,7 +167,7 @@ mod tests {
     use crate::policy::findings::facts::ClusterFacts;
     use crate::policy::findings::views::Findings;
     use crate::policy::overview::definition::Move;
-    use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
+    use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, stop};
     use crate::policy::silence::Silence;
     use crate::policy::sync::zones::Zones;
     use crate::types::{Lsn, Moment};
@@ -274,17 +259,6 @@ mod tests {
     fn a_voter_in_maintenance_would_prolong_the_outage() {
         let overview = changed(&[|it| it.status.members[2].in_maintenance = true]);
         assert!(origin(&overview).unwrap_err().starts_with("srv3 is in maintenance"));
-    }
-
-    #[test]
-    fn any_other_step_is_a_surprise() {
-        let judge = |plan: &[Planned]| surprise(&changed(&[]), plan, &node("srv1"), &node("srv2"));
-        let plain = [step("demote", "pgsql", "srv1"), step("promote", "pgsql", "srv2"), step("move", "vip", "srv2")];
-        assert_eq!(judge(&plain), None);
-        assert!(judge(&plain[..1]).unwrap().contains("would not promote srv2"));
-        for other in [step("fence", "", "srv3"), step("stop", "vip", "srv1"), step("restart", "pgsql", "srv3")] {
-            assert!(judge(&[plain.to_vec(), vec![other.clone()]].concat()).unwrap().contains(&other.to_string()));
-        }
     }
 
     #[test]

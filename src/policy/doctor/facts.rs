@@ -25,6 +25,8 @@ pub struct BackupTool {
     pub mistake: Option<String>,
     /// A file that the primary has archived, and that `restore_command` fails to deliver here.
     pub not_delivered: Option<String>,
+    /// Whether SELinux confines the server, and so its commands. It does not confine `doctor`'s trial of them.
+    pub is_confined: bool,
 }
 
 /// A fact, or why it is missing.

@@ -134,6 +134,13 @@ pub fn backup_tool(facts: &ClusterFacts, findings: &mut FindingList) -> Checked 
             "restore_command fails here with {name}, which the primary has archived, so archive_command may fail too \
              once this node is promoted; give the backup tool the primary's configuration, keys and mounts"
         ));
+    } else if tool.is_confined {
+        findings
+            .note(
+                "SELinux confines the server's archive_command and restore_command, but not this trial of them; see \
+                 \"SELinux\" in pgbaton-versions(7), and look for denials",
+            )
+            .see("ausearch -m avc -su postgresql_t");
     }
     Ok(())
 }

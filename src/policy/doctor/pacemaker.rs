@@ -16,9 +16,9 @@ use crate::types::{excerpt, for_shell, is_false, is_true, pacemaker_interval, pa
 pub fn clone(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let (resource, clone) = (facts.resource(), facts.overview.definition.clone.as_str());
     if resource == clone {
-        findings
-            .error(format!("{resource} is not cloned, so it runs as one standby"))
-            .cure(format!("pcs resource promotable {resource} notify=true interleave=true"));
+        findings.error(format!("{resource} is not cloned, so it runs as one standby")).cure(format!(
+            "pcs resource promotable {resource} && pcs resource meta {resource}-clone notify=true interleave=true"
+        ));
         return Ok(());
     }
     let is_promotable = is_true(facts.meta("promotable")) || facts.configuration.is_master;

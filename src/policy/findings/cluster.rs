@@ -248,6 +248,24 @@ pub(super) fn commits(facts: &ClusterFacts, findings: &mut FindingList) -> Check
     Ok(())
 }
 
+/// PostgreSQL and the agent know a standby only by its `application_name`.
+pub(super) fn shared_names(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    const RECEIVERS: &str = "SELECT application_name, client_addr, usename, backend_start FROM pg_stat_replication";
+    facts.require_status()?;
+    let Some(primary) = facts.overview.leader().map(|it| &it.name) else { return only_if(false) };
+    let names = facts.overview.server(primary).map_or(&[][..], |server| &server.shared_names);
+    for Member { name, .. } in &facts.overview.status.members {
+        if names.iter().any(|shared| name.is_named(shared)) {
+            let cause = format!(
+                "two WAL receivers of {primary} are named {name}, so the other one may be taken for that node; give it \
+                 another application_name"
+            );
+            findings.warn(cause).on(primary).see(cures::psql(facts, &[RECEIVERS]));
+        }
+    }
+    Ok(())
+}
+
 /// The default could not take effect, and nobody has chosen to do without it.
 fn asynchronous_unasked(facts: &ClusterFacts, primary: &Member, findings: &mut FindingList) -> Checked {
     let cause = with_reason(facts, primary, format!("synchronous commits on {}: sync fails", primary.name));

@@ -20,6 +20,7 @@ use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::FailedAction;
+use crate::policy::overview::placement::Obstacle;
 use crate::policy::overview::votes::{FailedFencing, QuorumDevice, Votes};
 use crate::policy::reachability::Reachability;
 use crate::policy::silence::{Complaint, Silence};
@@ -79,6 +80,8 @@ pub struct ClusterFacts {
     pub paused_by_hand: Vec<NodeName>,
     pub reachability: Reachability,
     pub admission: Result<Admission, Complaint>,
+    /// The standbys that something in the CIB keeps the primary from, other than a ban of its own.
+    pub obstacles: Known<Vec<(NodeName, Obstacle)>>,
     pub quorum_device: Option<QuorumDevice>,
     /// Corosync is asked only if there is such a device, or no quorum.
     pub votes: Option<Votes>,
@@ -207,6 +210,7 @@ impl ClusterFacts {
             paused_by_hand: Vec::new(),
             reachability: Reachability::default(),
             admission: Err("the primary was not asked".into()),
+            obstacles: Ok(Vec::new()),
             quorum_device: None,
             votes: None,
             failed_fencings: BTreeMap::new(),

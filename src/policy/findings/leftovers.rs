@@ -4,6 +4,7 @@ use super::cures;
 use super::facts::ClusterFacts;
 use super::finding::{Checked, Finding, FindingList, Grade, only_if};
 use crate::policy::change::orders::VALID_FOR;
+use crate::policy::constraints::delete;
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, RESTORED_ON};
 use crate::policy::overview::moves::{clear_command, is_spent, joining_ban_id};
 use crate::policy::overview::pacemaker::Presence;
@@ -114,11 +115,14 @@ pub(super) fn bans_of_the_primary(facts: &ClusterFacts, findings: &mut FindingLi
     Ok(())
 }
 
-/// A constraint of the administrator's own is meant to stay.
+/// A constraint of the administrator's own is meant to stay, so `status` has no issue for it.
 fn offer_removal(facts: &ClusterFacts, id: &str, finding: &mut Finding) {
     match facts.overview.definition.moves.iter().find(|constraint| constraint.id == id) {
         Some(constraint) => finding.cure(removal(facts, constraint)),
-        None => finding.cause += "; choose another node, or remove that constraint",
+        None => {
+            finding.cause += "; choose another node, or remove that constraint if it is not meant";
+            finding.in_doctor(Grade::Note).cure(delete("rsc_location", id));
+        }
     }
 }
 

@@ -148,6 +148,10 @@ impl Row {
         Row { forbids, ..self }
     }
 
+    pub(super) const fn shown_under(self, check: Check) -> Row {
+        Row { check: Some(check), ..self }
+    }
+
     pub(super) const fn unless_ignored(self) -> Row {
         Row { may_be_ignored: true, ..self }
     }

@@ -7,10 +7,11 @@ use super::finding::{Checked, FindingList, Grade, only_if};
 use crate::policy::failover::outlook::keeps_quorum;
 use crate::policy::overview::commits::{self, Commits, OwnSetting, Wait};
 use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::overview::placement::Kind;
 use crate::policy::silence::SilenceKind;
 use crate::policy::sync::guards::covers;
 use crate::policy::sync::target::{Known, at_promotion, is_as_strict};
-use crate::types::{Follow, NodeName, Nodes, Role, Score, SyncMode};
+use crate::types::{Follow, NodeName, Nodes, Role, Score, SyncMode, listed};
 
 pub(super) fn no_failover(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     facts.require_status()?;
@@ -72,6 +73,19 @@ fn could_commit(facts: &ClusterFacts, node: &NodeName, voters: &Nodes) -> bool {
     let follows = |it: &&NodeName| voters.contains(*it) && !(needs_new_upstream && stuck_with(it).is_some());
     wanted.is_none_or(|wanted| is_as_strict(present, &wanted))
         && present.names.iter().filter(follows).count() >= present.count
+}
+
+/// What the administrator has asked of the database itself is meant, and so is no issue.
+pub(super) fn placement(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    facts.require_status()?;
+    let obstacles = facts.obstacles.as_ref()?;
+    for (node, obstacle) in obstacles {
+        let alike = obstacles.iter().filter(|(_, other)| other == obstacle).map(|(node, _)| node);
+        let is_meant = obstacle.causes.iter().all(|cause| cause.kind == Kind::OwnLocation);
+        let grade = if is_meant { Grade::Note } else { Grade::Warning };
+        findings.add(grade, obstacle.in_words(&listed(alike, " or "))).about(node).cure(obstacle.removal());
+    }
+    Ok(())
 }
 
 /// Such a server is alive, so this is no issue. As the primary it would refuse this node's standby too.

@@ -170,6 +170,8 @@ pub static TABLE: &[Row] = &[
     issue("no-score", instances::score, "a promotion score on every standby").with(FirstOfNode).forbids(&[TakeOver]),
     obstacle("failed-action", instances::given_up).lasting(),
     issue_under(FAILED_ACTIONS, "failed-action", instances::failures).forbids(&[TakeOver]),
+    issue("placement", successors::placement, "nothing in the CIB that keeps the primary from a standby")
+        .forbids(&[TakeOver]),
     // What clients get, now and after a failure.
     brief_issue("site-address", sites::standby_leader).only(WithTwoSites),
     issue_under(SUCCESSOR, "no-primary", cluster::no_primary),

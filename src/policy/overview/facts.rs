@@ -68,6 +68,8 @@ pub struct Server {
     pub standby_names: Option<String>,
     /// The `application_name` and `sync_state` of its WAL senders. Only `pg_monitor` sees the latter.
     pub senders: Vec<(String, String)>,
+    /// The `application_name`s that several live WAL receivers have. Only `pg_monitor` sees them.
+    pub shared_names: Vec<String>,
     /// `listen_addresses`.
     pub listens_on: Option<String>,
     /// The slots whose WAL it has removed.

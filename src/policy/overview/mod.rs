@@ -6,6 +6,7 @@ pub mod drain;
 pub mod facts;
 pub mod moves;
 pub mod pacemaker;
+pub mod placement;
 #[cfg(test)]
 pub mod sample;
 pub mod unreachable;

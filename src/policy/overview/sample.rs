@@ -108,6 +108,7 @@ fn answer(role: Role) -> Server {
         streams: (role == Role::Standby).then_some(true),
         standby_names: Some(String::new()),
         senders: Vec::new(),
+        shared_names: Vec::new(),
         listens_on: None,
         lost_slots: Vec::new(),
         failover_slots: Vec::new(),

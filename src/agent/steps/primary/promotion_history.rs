@@ -7,11 +7,13 @@ use super::notes::HistoryNotes;
 use crate::agent::context::Context;
 use crate::agent::timer::Timer;
 use crate::cluster::cib::Cib;
-use crate::cluster::{ClusterError, promotion_history};
+use crate::cluster::{ClusterError, promotion_history, scheduler};
 use crate::ocf::Operation;
+use crate::policy::overview::definition::Definition;
 use crate::policy::succession::{PromotionFacts, entry, prolonged};
+use crate::survey::placement::Trials;
 use crate::sys::{Deadline, now};
-use crate::types::{NodeName, Promotion, Record, Timeline};
+use crate::types::{NodeName, Promotion, Record, Succession, Timeline};
 
 /// The time limit for writing an attribute.
 const BRIEFLY: Duration = Duration::from_secs(1);
@@ -87,7 +89,8 @@ fn enter(
     promotion_history::write_with_record(cx.cluster(), &found, &entry, record, deadline)
 }
 
-/// For the monitors after a switchover: adds the time that clients have waited for the address.
+/// For the monitors after a switchover: adds the time that clients have waited for the address, and what has moved the
+/// primary if nobody has.
 pub fn add_wait_for_address(cx: &Context) {
     let Some(since) = cx.notes.load().history.awaits_address_since else { return };
     let is_settled = amend(cx, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
@@ -109,10 +112,27 @@ fn amend(cx: &Context, deadline: Deadline) -> Result<bool, ClusterError> {
     };
     let history = promotion_history::parse(&cib.property(&promotion_history::name(cluster)).unwrap_or_default());
     let Some(entry) = history.ok().and_then(|history| history.of(&record).cloned()) else { return Ok(true) };
-    if let Some(felt) = prolonged(&entry, &promotion_history::announced_handover(cluster, deadline)?, reachable) {
+    let felt = prolonged(&entry, &promotion_history::announced_handover(cluster, deadline)?, reachable);
+    let why = entry.why.clone().or_else(|| unasked_cause(cx, &cib, &definition, &entry));
+    let amended = Promotion { without: felt.or(entry.without), why, ..entry.clone() };
+    if amended != entry {
+        let deadline = cx.deadline().at_most(2 * BRIEFLY);
         let found = promotion_history::read(cluster, &record.primary, &record.primary, deadline)?;
-        let entry = Promotion { without: Some(felt), ..entry };
-        promotion_history::write_with_record(cluster, &found, &entry, &record, deadline)?;
+        promotion_history::write_with_record(cluster, &found, &amended, &record, deadline)?;
     }
     Ok(true)
+}
+
+/// What keeps the primary from going back is what has moved it. The scheduler is asked only after a switchover that
+/// has no other explanation.
+fn unasked_cause(cx: &Context, cib: &Cib, definition: &Definition, entry: &Promotion) -> Option<String> {
+    let from = entry.previous.as_ref().filter(|_| entry.how == Succession::Switchover && entry.who.is_none())?;
+    let deadline = cx.deadline().at_most(cx.deadline().remaining() / 3);
+    let status = scheduler::status(cib, definition, deadline).ok()?;
+    let member = status.member(from.as_str())?;
+    if let Some(ban) = member.banned_by.as_ref().or(member.unpromotable_by.as_ref()) {
+        return Some(ban.clone());
+    }
+    let obstacle = Trials::of(cib, definition, &status).examine(from, deadline).ok()?.err()?;
+    (!obstacle.causes.is_empty()).then(|| obstacle.names())
 }
