@@ -41,3 +41,27 @@ fn a_setting_that_the_agent_could_not_manage_is_named() {
     assert!(script.contains("# sync=off"), "{script}");
     assert_eq!(convert(&unmanageable.replace("async", "sync")).status.code(), Some(107));
 }
+
+/// A CIB of PAF's, with one location rule for each comparison with its score.
+fn with_rules(comparisons: &[(&str, &str)]) -> String {
+    let rule = |(number, (operation, value)): (usize, &(&str, &str))| {
+        format!(
+            r#"<rsc_location id="readers{number}" rsc="fs"><rule id="r{number}" score="-INFINITY">
+            <expression id="e{number}" attribute="master-db" operation="{operation}" value="{value}"/></rule></rsc_location>"#
+        )
+    };
+    let rules: String = comparisons.iter().enumerate().map(rule).collect();
+    CIB.replace(r#"type="pgsql""#, r#"type="pgsqlms""#).replace("<constraints>", &format!("<constraints>{rules}"))
+}
+
+#[test]
+fn rules_on_the_old_score_are_translated_or_all_refused_by_name() {
+    let script = String::from_utf8(convert(&with_rules(&[("eq", "1001"), ("eq", "-1000")])).stdout).unwrap();
+    assert!(script.contains(r#"<expression id="e1" value="-1000000"/>"#) && !script.contains("e0"), "{script}");
+
+    let cib = with_rules(&[("eq", "1000"), ("eq", "1001"), ("gt", "0")]).replace("promotable", "maintenance");
+    let Output { status, stderr, .. } = convert(&cib);
+    let said = String::from_utf8(stderr).unwrap();
+    let named = ["readers0", "readers1", "readers2", "end that first"].map(|words| said.contains(words));
+    assert_eq!((status.code(), named), (Some(107), [true, false, true, true]), "{said}");
+}

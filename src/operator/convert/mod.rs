@@ -1,6 +1,7 @@
 //! `pgbaton convert`: prints the script that hands a running resource of another agent over. It changes nothing.
 
 mod commits;
+mod rules;
 
 use serde_json::{Value, json};
 
@@ -14,10 +15,11 @@ use crate::operator::invocation::Invocation;
 use crate::policy::commands::convert::{self, Agent, Commits, Fate, SyncChoice, afterwards, fate};
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::facts::Source;
-use crate::policy::overview::pacemaker::Presence;
+use crate::policy::overview::pacemaker::{Member, Presence, Status};
+use crate::survey::placement;
 use crate::survey::snapshot::{Snapshot, Unavailable};
 use crate::types::Element;
-use crate::types::{NodeName, Score, SyncMode, excerpt, for_shell, is_true};
+use crate::types::{Score, SyncMode, excerpt, for_shell, is_true, joined};
 
 /// Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton
 #[derive(Debug, clap::Args)]
@@ -34,8 +36,13 @@ pub struct Arguments {
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let snapshot = Snapshot::take(invocation.options.cib.as_deref(), invocation.deadline(5))?;
     let named = arguments.name.clone().or_else(|| invocation.options.named_resource());
+    let seen_from = snapshot.here.as_ref().map(ToString::to_string);
+    if let Some(id) = converted_already(&snapshot.cib, named.as_deref()) {
+        let script = format!("#!/bin/sh\necho {}", for_shell(&format!("{id} uses pgbaton already.")));
+        return Ok(print(invocation, &script, json!({"seen_from": seen_from, "resource": id, "parameters": {}})));
+    }
     let mut resource = Resource::find(&snapshot.cib, named.as_deref())?;
-    let running = running(&snapshot, &resource, invocation)?;
+    let status = status(&snapshot, &resource, invocation)?;
     let asked = arguments.sync.as_deref().map(|mode| match mode {
         "off" => SyncMode::Off,
         "strict" => SyncMode::Strict,
@@ -43,40 +50,56 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     });
     let were_managed = convert::manages_commits(resource.agent, &resource.definition.values);
     let (known, deadline) = (Commits { asked, were_managed, ..Commits::default() }, invocation.deadline(10));
-    let sync = commits::choose(&snapshot.cib, &resource.converted(), known, running.is_some().then_some(deadline))?;
+    let sync = commits::choose(&snapshot.cib, &resource.converted(), known, status.is_some().then_some(deadline))?;
     resource.parameters.extend(sync.parameters());
     if matches!(sync, SyncChoice::Unmanageable(_)) {
         complain(&commits::in_words(&sync));
     }
-    let (out, script) = (invocation.out, script(&resource, &sync, running.as_deref()));
-    if !out.is_json {
-        out.print(Tone::Plain, script.trim_end());
+    if let Some(status) = &status {
+        let obstacles = placement::obstacles(&snapshot.cib, &resource.definition, status, invocation.deadline(15));
+        for (node, obstacle) in obstacles.unwrap_or_default() {
+            let (words, removal) = (obstacle.in_words(node.as_str()), obstacle.removal());
+            complain(&format!("a switchover will be refused: {words}; to end that: {removal}"));
+        }
     }
     let parameters: Value = resource.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-    let fields = json!({
-        "seen_from": snapshot.here.as_ref().map(ToString::to_string),
-        "resource": resource.definition.resource.as_str(),
-        "parameters": parameters,
-        "script": script,
-    });
-    out.json("convert", fields);
-    Ok(Exit::Done)
+    let fields = json!({"seen_from": seen_from, "resource": resource.definition.resource, "parameters": parameters});
+    Ok(print(invocation, &script(&resource, &sync, status.as_ref().map(|it| &it.members[..])), fields))
 }
 
-/// The nodes whose instances have to be found again; `None` for a saved CIB.
-fn running(
-    snapshot: &Snapshot,
-    resource: &Resource<'_>,
-    invocation: &Invocation,
-) -> Result<Option<Vec<NodeName>>, Error> {
-    let members = match snapshot.source {
-        Source::Live => scheduler::status(&snapshot.cib, &resource.definition, invocation.deadline(5))?.members,
+fn print(invocation: &Invocation, script: &str, mut fields: Value) -> Exit {
+    if !invocation.out.is_json {
+        invocation.out.print(Tone::Plain, script.trim_end());
+    }
+    (fields["script"], fields["changed"]) = (script.into(), false.into());
+    invocation.out.json("convert", fields);
+    Exit::Done
+}
+
+/// The resource that is meant, if it is pgbaton's. A script that has stopped halfway has left maintenance mode on.
+fn converted_already<'a>(cib: &'a Cib, named: Option<&str>) -> Option<&'a str> {
+    let has_others = cib.root.all("primitive").into_iter().any(|it| Resource::of(cib, it).is_some());
+    let is_meant = |id: &&str| match named {
+        Some(name) => name == *id || cib.outermost(id).is_some_and(|clone| clone.get("id") == name),
+        None => !has_others,
+    };
+    cib.resources().into_iter().find(is_meant).filter(|_| !is_in_maintenance(cib))
+}
+
+fn is_in_maintenance(cib: &Cib) -> bool {
+    cib.property("maintenance-mode").is_some_and(|mode| is_true(&mode))
+}
+
+/// `None` for a saved CIB.
+fn status(snapshot: &Snapshot, resource: &Resource<'_>, invocation: &Invocation) -> Result<Option<Status>, Error> {
+    let status = match snapshot.source {
+        Source::Live => scheduler::status(&snapshot.cib, &resource.definition, invocation.deadline(5))?,
         Source::Disk => return Err(Unavailable::Down.into()),
         Source::File => return Ok(None),
     };
-    match members.iter().find(|member| member.presence != Presence::Online) {
+    match status.members.iter().find(|member| member.presence != Presence::Online) {
         Some(away) => Err(Exit::Refused.because(format!("{} is not online; bring it back first", away.name))),
-        None => Ok(Some(members.iter().filter(|it| it.role.is_some()).map(|it| it.name.clone()).collect())),
+        None => Ok(Some(status)),
     }
 }
 
@@ -100,7 +123,10 @@ impl<'a> Resource<'a> {
         let names = all.iter().map(|it| it.definition.resource.as_str()).collect::<Vec<_>>().join(", ");
         all.retain(|it| named.is_none_or(|name| name == it.definition.resource || name == it.definition.clone));
         match (all.pop(), named) {
-            (Some(one), _) if all.is_empty() => one.obstacle().map_or(Ok(one), |why| Err(Exit::Refused.because(why))),
+            (Some(one), _) if all.is_empty() => match one.obstacles().join("; it also ") {
+                why if why.is_empty() => Ok(one),
+                why => Err(Exit::Refused.because(format!("{} {why}", one.definition.resource))),
+            },
             (Some(_), _) => Err(Exit::SeveralResources.because(format!("several can be converted: {names}; name one"))),
             (None, Some(name)) if !names.is_empty() => {
                 Err(Exit::NoSuchResource.because(format!("cannot convert '{}'; name one of {names}", excerpt(name))))
@@ -119,27 +145,40 @@ impl<'a> Resource<'a> {
         Definition { values: self.parameters.clone(), ..self.definition.clone() }
     }
 
-    /// Why no script would be right, with the cure.
-    fn obstacle(&self) -> Option<String> {
-        let Definition { resource, values, meta, .. } = &self.definition;
+    /// Why no script would be right, each with its cure. They continue a sentence about the resource.
+    fn obstacles(&self) -> Vec<String> {
+        let Definition { values, meta, .. } = &self.definition;
         let replicates = matches!(values.get("rep_mode").map(String::as_str), Some("sync" | "async"));
         let says = |name| meta.get(name).map(|value| is_true(value));
-        let why = if self.agent == Agent::Shell && !replicates {
-            "has neither rep_mode=sync nor async, and pgbaton needs replication; see pgbaton-setup(7)"
-        } else if values.get("replication_slot_name").is_some_and(|name| !name.is_empty()) {
-            "has replication_slot_name, and a new primary would lack those slots; remove it first, see pgbaton-setup(7)"
-        } else if !self.is_plain() {
-            "has a template, or parameters by rule, by reference or of several lines; define it plainly first"
-        } else if self.cib.property("maintenance-mode").is_some_and(|mode| is_true(&mode))
-            || says("maintenance") == Some(true)
-            || says("is-managed") == Some(false)
-        {
-            "is in maintenance or unmanaged, so the result could not be checked; end that first"
-        } else {
-            let name = self.attribute_in_a_rule()?;
-            &format!("sets the node attribute {name} for a rule, and pgbaton will not; replace that rule first")
-        };
-        Some(format!("{resource} {why}"))
+        let is_unmanaged =
+            is_in_maintenance(self.cib) || says("maintenance") == Some(true) || says("is-managed") == Some(false);
+        let all = [
+            (
+                self.agent == Agent::Shell && !replicates,
+                "has neither rep_mode=sync nor async, and pgbaton needs replication; see pgbaton-setup(7)",
+            ),
+            (
+                values.get("replication_slot_name").is_some_and(|name| !name.is_empty()),
+                "has replication_slot_name, and a new primary would lack those slots; remove it first, see \
+                 pgbaton-setup(7)",
+            ),
+            (
+                !self.is_plain(),
+                "has a template, or parameters by rule, by reference or of several lines; define it plainly first",
+            ),
+            (is_unmanaged, "is in maintenance or unmanaged, so the result could not be checked; end that first"),
+        ];
+        let mut obstacles: Vec<_> =
+            all.iter().filter(|(applies, _)| *applies).map(|(_, why)| (*why).to_owned()).collect();
+        let readers = self.rules().untranslatable.into_iter().map(|(name, id)| format!("{name} for a rule in {id}"));
+        let readers = joined(readers, " and ");
+        if !readers.is_empty() {
+            obstacles.push(format!(
+                "sets the node attribute {readers}, which would mean something else under pgbaton; remove that first, \
+                 and afterwards take the rules of pgbaton-reads(7)"
+            ));
+        }
+        obstacles
     }
 
     /// Whether all parameters are the primitive's own, the same on all nodes, and printable.
@@ -152,9 +191,8 @@ impl<'a> Resource<'a> {
             && !self.parameters.values().any(|value| value.contains(char::is_control))
     }
 
-    fn attribute_in_a_rule(&self) -> Option<String> {
-        let expressions = self.cib.root.all("expression");
-        self.old_attributes().into_iter().find(|name| expressions.iter().any(|it| it.get("attribute") == name))
+    fn rules(&self) -> rules::Rules {
+        rules::of(self.cib, self.agent, &format!("master-{}", self.definition.resource), &self.old_attributes())
     }
 
     /// The node attributes that only the old agent maintains.
@@ -195,12 +233,16 @@ const HEAD: &str = "#!/bin/sh
 /// A saved CIB may be old or anybody's, and its parameters name programs that `validate-all` would run.
 const PREVIEW: &str = "echo 'Made from a saved CIB, only to be read; run pgbaton convert without --cib.' >&2; exit 107";
 
-/// The whole script. Without the nodes on which the resource is running, it refuses to do anything.
+/// The whole script. Without the nodes, it refuses to do anything.
 ///
 /// It has what is particular to the resource, and then `steps.sh`. Root runs it, so everything
 /// from the CIB is quoted or in a comment.
-fn script(resource: &Resource<'_>, sync: &SyncChoice, running: Option<&[NodeName]>) -> String {
-    let nodes: String = running.into_iter().flatten().map(|node| format!(" {}", for_shell(node.as_str()))).collect();
+fn script(resource: &Resource<'_>, sync: &SyncChoice, members: Option<&[Member]>) -> String {
+    let names = |is_meant: fn(&&Member) -> bool| -> String {
+        members.into_iter().flatten().filter(is_meant).map(|it| format!(" {}", for_shell(it.name.as_str()))).collect()
+    };
+    let (nodes, voters) = (names(|it| it.role.is_some()), names(|it| it.role.is_none() && it.banned_by.is_some()));
+    let unless_voter = (!voters.is_empty()).then(|| format!("if only_votes{voters}; then return; fi"));
     // Pacemaker's tools ignore the locale, and without `CHARSET` GLib refuses arguments beyond ASCII.
     let variables = format!(
         "set -eu\nexport CHARSET=UTF-8\nresource={}\nclone={}\nprimary_score={}\n",
@@ -208,13 +250,16 @@ fn script(resource: &Resource<'_>, sync: &SyncChoice, running: Option<&[NodeName
         for_shell(&resource.definition.clone),
         Score::PRIMARY
     );
-    let checks = match running {
-        Some(_) => [validation(resource)].into_iter().chain(commits::check(sync, &resource.converted())).collect(),
+    let checks = match members {
+        Some(_) => {
+            let checks = unless_voter.into_iter().chain([validation(resource)]);
+            checks.chain(commits::check(sync, &resource.converted())).collect()
+        }
         None => vec![PREVIEW.to_owned()],
     };
     let monitor = commits::quicker_monitor(sync, &resource.definition);
     let mut changes = [new_agent(resource), new_parameters(resource), optional_orders(resource)].concat();
-    changes.extend(monitor.as_ref().map(|op| cibadmin("--modify", op)));
+    changes.extend(monitor.iter().chain(&resource.rules().translated).map(|it| cibadmin("--modify", it)));
     let parts = [
         HEAD,
         &explanation(resource, sync, monitor.as_ref()),
@@ -228,11 +273,8 @@ fn script(resource: &Resource<'_>, sync: &SyncChoice, running: Option<&[NodeName
     parts.join("\n")
 }
 
-fn explanation(
-    Resource { agent, definition, .. }: &Resource<'_>,
-    sync: &SyncChoice,
-    monitor: Option<&Element>,
-) -> String {
+fn explanation(resource: &Resource<'_>, sync: &SyncChoice, monitor: Option<&Element>) -> String {
+    let Resource { agent, definition, .. } = resource;
     let row = |(name, value): (&String, &String)| match fate(*agent, name, value) {
         Fate::Becomes(new, _) => vec![excerpt(name), new.to_owned()],
         Fate::Dropped(why) => vec![excerpt(name), format!("no equivalent: {why}")],
@@ -243,6 +285,11 @@ fn explanation(
     if let Some(interval) = monitor.map(|op| op.get("interval")) {
         let words =
             format!("The primary's monitor runs every {interval}, since commits wait for it when a standby fails.");
+        parts.push(layout::paragraph("  ", &words));
+    }
+    for expression in resource.rules().translated {
+        let [id, score] = ["id", "value"].map(|name| excerpt(expression.get(name)));
+        let words = format!("The expression {id} compares with {score}, the score of a standby without a stream.");
         parts.push(layout::paragraph("  ", &words));
     }
     let tasks = afterwards(*agent, &definition.values);

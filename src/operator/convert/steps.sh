@@ -9,6 +9,11 @@ expect_no_standby_names() {
     echo "Run pgbaton convert here, and use that script." >&2 && exit 1
 }
 
+# A constraint keeps the database off these nodes, so they need no PostgreSQL.
+only_votes() {
+    printf '%s\n' "$@" | grep -qxF "$(crm_node --name)" && echo "This node runs no instance; nothing to check."
+}
+
 # PAF's promotion scores are permanent, and would count whenever pgbaton withholds its own.
 forget() {
     node=$1 && shift

@@ -16,7 +16,7 @@
 
 use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::Pairs;
-use crate::types::SyncMode;
+use crate::types::{Score, SyncMode};
 
 /// An agent that pgbaton can take over from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +100,25 @@ pub fn parameters(agent: Agent, old: &Pairs) -> Pairs {
         }
     }
     new
+}
+
+/// What becomes of a rule's comparison with the promotion score.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    Same,
+    With(Score),
+    Untranslatable,
+}
+
+/// PAF gives the primary 1001, as pgbaton does, and a standby that does not stream -1000. Both give the other standbys
+/// that may be promoted a positive score. But pgbaton's scores are missing for a moment after a conversion or a boot,
+/// when a rule that needs one would stop its resource. The shell agent's scores have other meanings altogether.
+pub fn comparison_with_score(agent: Agent, operation: &str, value: &str) -> Comparison {
+    match (agent, operation, value) {
+        (Agent::Paf, "eq" | "ne", "1001") | (Agent::Paf, "lt", "0") => Comparison::Same,
+        (Agent::Paf, "eq" | "ne", "-1000") => Comparison::With(Score::NEVER),
+        (Agent::Paf | Agent::Shell, ..) => Comparison::Untranslatable,
+    }
 }
 
 /// What the choice of `sync` rests on.
