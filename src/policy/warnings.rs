@@ -51,6 +51,8 @@ pub struct ServerReadings {
     pub not_loaded: Option<NotLoaded>,
     pub unnamed: Option<Unnamed>,
     pub password: Option<Password>,
+    /// The replication role, if this node's password for it is refused.
+    pub refused_role: Option<String>,
     pub collations: Collations,
     /// A database that has recorded another version.
     pub changed_collation: Option<String>,
@@ -234,6 +236,8 @@ pub enum Warning {
     CertificateNotLoaded(NotLoaded),
     CertificateLacksName(Unnamed),
     PasswordExpires(Password),
+    /// The other servers refuse this node's password for that role.
+    PasswordRefused(String),
     /// The primary's library has another collation version than this database has recorded.
     CollationChanged(String),
     SlotRetains(SlotUse),
@@ -355,6 +359,7 @@ fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warni
     warnings.extend(server.changed_collation.clone().map(Warning::CollationChanged));
     warnings.extend(server.unnamed.clone().map(Warning::CertificateLacksName));
     warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));
+    warnings.extend(server.refused_role.clone().map(Warning::PasswordRefused));
     warnings.extend(server.slots.iter().filter(|slot| slot.is_forgotten()).cloned().map(Warning::SlotRetains));
     warnings.extend(server.slots.iter().filter_map(SlotUse::old_xmin).map(Warning::SlotStopsVacuum));
     warnings

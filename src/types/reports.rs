@@ -166,10 +166,14 @@ impl Promotion {
         if self.previous.as_ref().is_some_and(NodeName::is_other_site) {
             "activation"
         } else if self.how == Succession::ColdStart && self.who.is_some() {
-            if self.previous.is_some() { "upgrade" } else { "restore" }
+            if self.is_restore() { "restore" } else { "upgrade" }
         } else {
             self.how.words()
         }
+    }
+
+    pub fn is_restore(&self) -> bool {
+        self.how == Succession::ColdStart && self.who.is_some() && self.previous.is_none()
     }
 
     /// `failover from srv3`, or `cold start`.

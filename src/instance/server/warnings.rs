@@ -116,6 +116,29 @@ pub fn password(session: &Session, role: &str, deadline: Deadline) -> Result<Opt
     Ok(ends.map(|ends| Password { role: role.to_owned(), ends }))
 }
 
+/// What this session can tell of a role's password, without reading it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PasswordVersion {
+    NoPassword,
+    /// It changes whenever the role does.
+    Known(String),
+    /// Only a superuser may see that.
+    Hidden,
+}
+
+pub fn password_version(session: &Session, role: &str, deadline: Deadline) -> Result<PasswordVersion, SqlError> {
+    if !session.is_true("select has_table_privilege('pg_authid', 'select')", deadline)? {
+        return Ok(PasswordVersion::Hidden);
+    }
+    let sql = format!("select xmin from pg_authid where rolname = {} and rolpassword is not null", literal(role));
+    Ok(session.value(&sql, deadline)?.map_or(PasswordVersion::NoPassword, PasswordVersion::Known))
+}
+
+/// Whether the server replays a change of a role only after `recovery_min_apply_delay`.
+pub fn replays_late(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
+    session.is_true("select current_setting('recovery_min_apply_delay') <> '0'", deadline)
+}
+
 /// Gives each `locale` of a database with its `version`, on a server of this major version.
 pub fn collations_sql(version: u32) -> &'static str {
     if version >= 15 { OF_DATABASES } else { OF_COLLATIONS }

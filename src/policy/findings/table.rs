@@ -117,10 +117,11 @@ pub static TABLE: &[Row] = &[
     issue_under(REACHABLE, "unreachable", access::source).with(FirstOfNode),
     issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
     obstacle("banned", leftovers::bans)
+        .shown_under(CONSTRAINTS)
         .lasting()
         .with(FirstOfNode)
         .forbids(&[TakeOver, Restart, Clone, Change, Restore]),
-    obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
+    obstacle("unpromotable", leftovers::bans_of_the_primary).shown_under(CONSTRAINTS).forbids(&[TakeOver, Restore]),
     issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),
     issue("unfinished-change", leftovers::request, "nothing left of a request to a node"),
     issue_under(MAINTENANCE, "maintenance", maintenance::of_cluster).forbids(ANY_STEP),
@@ -179,6 +180,7 @@ pub static TABLE: &[Row] = &[
     issue_under(FENCING, "no-fencing", fencing::enabled),
     brief_issue("no-fencing", cluster::broken_fence_device),
     issue_under(SUCCESSOR, "no-failover", successors::no_failover),
+    issue("name-in-use", cluster::shared_names, "no other WAL receiver with the name of a node"),
     issue("sync", cluster::commits, "synchronous commits that neither wait nor lack their standbys"),
     brief_issue("sync-zone", cluster::zones),
     obstacle("could-not-reconnect", successors::could_not_reconnect).forbids(&[Restart]).unless_ignored(),
@@ -218,6 +220,9 @@ pub static TABLE: &[Row] = &[
         .forbids(&[TakeOver])
         .unless_ignored(),
     issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days")
+        .forbids(&[Restart, Demote])
+        .unless_ignored(),
+    issue("password-refused", warnings::refused_passwords, "the present password for replication on all nodes")
         .forbids(&[Restart, Demote])
         .unless_ignored(),
     issue("collation-versions", warnings::collations, "the same version of each locale on all nodes"),

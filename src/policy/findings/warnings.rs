@@ -1,5 +1,5 @@
 //! What will lead to an outage unless somebody acts. The nodes have applied the thresholds of
-//! [`crate::policy::warnings`] already. Only a full system volume, an expired password and a wrong certificate forbid
+//! [`crate::policy::warnings`] already. Only a full system volume, an expired or outdated password and a wrong certificate forbid
 //! anything.
 
 use std::collections::BTreeMap;
@@ -269,6 +269,25 @@ pub(super) fn passwords(facts: &ClusterFacts, findings: &mut FindingList) -> Che
             let extend = format!("ALTER ROLE {} VALID UNTIL '{until}'", identifier(&password.role));
             finding.on(&primary.name).cure(psql(facts, &[extend]));
         }
+    }
+    Ok(())
+}
+
+/// A stream outlasts a change of the password, but no restart at either end.
+pub(super) fn refused_passwords(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::PasswordRefused(role) = warning else { continue };
+        let cause = format!(
+            "{node} lacks the present password of the role {role}, so it could not connect to a primary again; correct \
+             the passfile of {} there",
+            facts.parameters.system_user
+        );
+        let finding = findings.warn(cause).about(node);
+        if let Some(primary) = facts.overview.leader().filter(|it| it.name != *node) {
+            finding.about(&primary.name);
+        }
+        finding.see("man pgbaton-tls");
     }
     Ok(())
 }

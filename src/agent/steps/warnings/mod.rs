@@ -1,6 +1,7 @@
 //! Samples what may lead to an outage, and publishes it for `status`. Nothing here fails a monitor.
 
 pub mod notes;
+mod password;
 
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use crate::instance::Session;
 use crate::policy::warnings::{Report, judge, with_other_collations};
 use crate::survey::own_warnings;
 use crate::sys::{Deadline, now};
+use crate::types::Role;
 
 /// The time between two samples while something is warned of: every other monitor of a primary.
 const SOON: Duration = Duration::from_secs(3);
@@ -19,7 +21,7 @@ const SOON: Duration = Duration::from_secs(3);
 const LIMIT: Duration = Duration::from_secs(1);
 
 /// A reload makes a sample due at once. Between two samples this costs nothing.
-pub fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
+pub fn sample(cx: &Context, role: Role, session: Option<&Session>, every: Duration) {
     let mut notes = cx.notes.load().warnings;
     let is_reloaded = session.is_some_and(|session| session.loaded_at() != notes.loaded_at);
     if !notes.due.is_due() && !is_reloaded {
@@ -32,7 +34,9 @@ pub fn sample(cx: &Context, session: Option<&Session>, every: Duration) {
     let deadline = time(cx);
     let report = match own_warnings::read(cx.instance(), session, &mut notes.certificates, deadline) {
         Ok(mut readings) => {
-            if let Some(server) = &mut readings.server {
+            if let Some((server, session)) = readings.server.as_mut().zip(session) {
+                password::try_login(cx, (role, session), &mut notes.password, deadline);
+                server.refused_role.clone_from(&notes.password.refused_role);
                 server.archive = cx.notes.load().archiving.readings().clone();
             }
             judge(&readings, &published, now().into())

@@ -22,11 +22,24 @@ pub struct WarningNotes {
     #[serde(rename = "published_ms")]
     pub(super) published: Option<Timer>,
     pub(super) certificates: CertificateMemory,
+    pub(super) password: PasswordNotes,
     /// The nodes that have reported other collation versions than this primary.
     pub(super) other_collations: Vec<String>,
     /// When their reports are read again.
     #[serde(rename = "comparison_due_ms")]
     pub(super) comparison_due: Timer,
+}
+
+/// The last login with this node's password for replication. It spares a healthy cluster the next.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PasswordNotes {
+    /// The versions of the role and of the passfile then. It has nothing of a password.
+    pub(super) tried: String,
+    /// When it is repeated even if they are the same.
+    #[serde(rename = "again_ms")]
+    pub(super) again: Option<Timer>,
+    pub(super) refused_role: Option<String>,
 }
 
 impl WarningNotes {
