@@ -14,7 +14,7 @@ use crate::types::{Position, Role};
 /// A receiver says `streaming` before its upstream has granted or refused that, and a command that waits for a standby
 /// would sooner or later look at that moment. A stream has begun once a message has come, which parts the two times, or
 /// once the receiver waits for the first.
-const STATEMENTS: [&str; 12] = [
+const STATEMENTS: [&str; 13] = [
     "IDENTIFY_SYSTEM",
     "SHOW server_version",
     "SHOW listen_addresses",
@@ -33,6 +33,10 @@ const STATEMENTS: [&str; 12] = [
      pid in (select pid from pg_stat_get_activity(null) where wait_event = 'WalReceiverMain'))) as streams \
      where pg_is_in_recovery()",
     "select application_name as sender, sync_state from pg_stat_replication",
+    // The sender of a standby that has reconnected lingers too, but gets no more replies.
+    "select distinct application_name as shared_name from pg_stat_replication older \
+     join pg_stat_replication newer using (application_name) \
+     where older.backend_start < newer.backend_start and newer.backend_start + '2 s' < older.reply_time",
     "select slot_name as lost_slot from pg_replication_slots slot where to_jsonb(slot) ->> 'wal_status' = 'lost'",
     failover_slots::READY,
     standbys::REPLAY_LAGS,
@@ -57,6 +61,7 @@ pub fn read(answer: &Answer) -> Option<Server> {
         streams: answer.text("streams").map(|streams| streams == "t"),
         standby_names: answer.get("synchronous_standby_names"),
         senders: all("sender").zip(all("sync_state")).collect(),
+        shared_names: all("shared_name").collect(),
         listens_on: answer.get("listen_addresses"),
         lost_slots: all("lost_slot").collect(),
         failover_slots: all("failover_slot").collect(),

@@ -2,7 +2,7 @@
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{OFlag, openat};
@@ -50,6 +50,8 @@ fn keep_end(mut file: &File, path: &Path) -> io::Result<()> {
     file.seek(SeekFrom::Start(begin))?;
     let _ = fs::remove_file(path);
     let mut kept = OpenOptions::new().write(true).create_new(true).mode(0o640).open(path)?;
+    // Its writer may read it, but must not inflate what logrotate reads.
+    fchown(&kept, None, Some(file.metadata()?.gid()))?;
     io::copy(&mut file.take(END), &mut kept).map(drop)
 }
 

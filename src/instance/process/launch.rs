@@ -3,7 +3,7 @@
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, fchown, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::Duration;
@@ -12,10 +12,11 @@ use super::{environment, left_behind, processes};
 use crate::instance::Instance;
 use crate::instance::files::io::read_small;
 use crate::instance::files::signal_file::{SignalFileError, in_data_directory};
-use crate::instance::files::{as_owner, data_directory, pidfile, settings};
+use crate::instance::files::{as_owner, data_directory, layout, pidfile, settings};
 use crate::policy::settings::without_targets;
 use crate::sys::{
-    Background, Deadline, IdentityError, Program, ProgramError, cut_log_file, detach, oom, open_log_file, server_log,
+    Background, Deadline, IdentityError, Owner, Program, ProgramError, cut_log_file, detach, oom, open_log_file,
+    server_log,
 };
 
 /// `pg_rewind` needs this unless data checksums are on, which cost as much WAL. `start_opts` come later and override
@@ -108,13 +109,14 @@ pub(in crate::instance) fn make_statistics_directory(instance: &Instance) {
 }
 
 /// Starts the postmaster in its own session, so that it outlives the agent's process group, and returns at once.
-/// `options` override the configured ones. Its output goes to [`Instance::log_file`], which root owns.
+/// `options` override the configured ones. Its output goes to [`Instance::log_file`], in a directory of root's.
 pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, LaunchError> {
     let owner = instance.owner()?;
     make_statistics_directory(instance);
     let configured = settings::split_words(&instance.parameters.start_opts).ok_or(LaunchError::Options)?;
     let io = |cause| log_error(instance, cause);
     let log = open_log_file(&instance.log_file).map_err(io)?;
+    let _ = let_read(&log, &owner);
     let log_begin = log.metadata().map_err(io)?.len();
     let data = instance.data_directory().to_owned();
     let collected = as_owner::run(instance, move || collector_file(&data), Deadline::after(READING)).ok();
@@ -129,7 +131,36 @@ pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, Launch
     detach(&mut command, Some(instance.data_directory()));
     let child = command.spawn().map_err(|cause| program.not_started(cause))?;
     oom::protect(child.id());
+    tell_debian_of_log(instance);
     Ok(Launched { child, log, log_begin, collected })
+}
+
+/// The user has it open through the server anyway. A group other than root's is the administrator's choice.
+fn let_read(log: &File, owner: &Owner) -> io::Result<()> {
+    let found = log.metadata()?;
+    if found.nlink() > 1 {
+        return Ok(());
+    }
+    fchown(log, Some(owner.uid()), (found.gid() == 0).then(|| owner.gid()))
+}
+
+/// `pg_lsclusters` takes the log's name from a link, and would otherwise name a file that nobody writes any more.
+fn tell_debian_of_log(instance: &Instance) {
+    const DEBIAN: &str = "/etc/postgresql";
+    let (link, log) = (instance.parameters.config_file().with_file_name("log"), instance.log_file.clone());
+    let Ok(name) = link.strip_prefix(DEBIAN).map(|below| PathBuf::from_iter(below.iter().skip(1))) else { return };
+    let work = move || {
+        // `pg_dropcluster` of the version before an upgrade would remove the file that its link leads to.
+        for other in layout::entries(Path::new(DEBIAN)).iter().map(|major| Path::new(DEBIAN).join(major).join(&name)) {
+            if other != link && fs::read_link(&other).is_ok_and(|target| target == log) {
+                fs::remove_file(other)?;
+            }
+        }
+        // `pg_ctlcluster` would start no server with a log that it cannot write.
+        File::options().append(true).open(&log)?;
+        symlink(log, link)
+    };
+    let _ = as_owner::run(instance, work, Deadline::after(READING));
 }
 
 /// Starts this executable as the instance's system user, with the resource's parameters. It outlives the action.

@@ -14,6 +14,7 @@ use crate::instance::listener::Socket;
 use crate::operator::invocation::Invocation;
 use crate::policy::clients::health::{Health, ServerFacts, Wanted, judge, judge_draining};
 use crate::survey::monitoring::{health_facts, is_draining, is_standby_leader, primary_name};
+use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, in_time};
 use crate::types::{Role, parse_size};
 
@@ -147,6 +148,11 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let deadline = invocation.deadline(2);
     if arguments.http {
         return Ok(send(&respond(arguments, deadline)));
+    }
+    // "No" would send a script's clients away from a healthy server.
+    if !arguments.agent && !is_root() && arguments.socket().is_forbidden() {
+        let lock = arguments.socket().lock_file();
+        return Err(Exit::Forbidden.because(format!("no right to read {}; ask as root or its owner", lock.display())));
     }
     let (out, check) = (invocation.out, Check::make(arguments.socket(), arguments.wanted(), deadline));
     if arguments.agent {
