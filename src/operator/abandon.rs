@@ -12,6 +12,7 @@ use super::one_at_a_time::Repeated;
 use super::output::Tone;
 use super::turn::Reach;
 use crate::instance::Instance;
+use crate::instance::files::layout::marker_path;
 use crate::ocf::{Environment, Request};
 use crate::sys::{Deadline, Owner};
 use crate::types::Failure;
@@ -30,9 +31,10 @@ pub struct Arguments {
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     one_at_a_time::run_within(Reach::Nothing, invocation, Repeated::IsDone, || {
         invocation.begin_unasked()?;
-        let (out, outcome) = (invocation.out, abandon(&arguments.data)?);
-        out.print(Tone::Plain, &outcome);
-        out.json("abandon", json!({"outcome": outcome}));
+        let was_begun = marker_path(&arguments.data).symlink_metadata().is_ok();
+        let outcome = abandon(&arguments.data)?;
+        invocation.out.print(Tone::Plain, &outcome);
+        invocation.json("abandon", json!({"outcome": outcome, "changed": was_begun}));
         Ok(Exit::Done)
     })
 }
@@ -67,7 +69,7 @@ fn abandon(data: &Path) -> Result<String, Failure> {
 
 /// The user that owns the directory or its marker. Creating a marker must not give access to another user's directory.
 fn owner_of_rejoin(data: &Path) -> Result<Option<Owner>, Failure> {
-    let marker = crate::instance::files::layout::marker_path(data);
+    let marker = marker_path(data);
     match (Owner::of_path(data), Owner::of_path(&marker)) {
         (Some(owner), Some(other)) if owner.uid() != other.uid() => Err(Failure::generic(format!(
             "{} belongs to {}, but {} to {}; remove the one that is not yours",

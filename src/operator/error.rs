@@ -73,7 +73,7 @@ impl From<Unavailable> for Error {
     fn from(why: Unavailable) -> Self {
         match why {
             Unavailable::Forbidden => Exit::Forbidden
-                .because("no right to ask the cluster; use sudo, or (as good as root): usermod -aG haclient $USER"),
+                .because("no right to ask the cluster; use sudo, or see \"Looking without root\" in pgbaton-status(7)"),
             Unavailable::Down => Exit::NoCluster
                 .because("the cluster does not run on this node; use another, or: systemctl start pacemaker"),
             Unavailable::Silent(error) => Exit::CannotTell.because(format!("{error}; try another node")),

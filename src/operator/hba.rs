@@ -85,6 +85,13 @@ fn replace(invocation: &Invocation, arguments: &Arguments) -> Outcome {
         _ if !matches!(arguments.action, Action::Set | Action::Unset) => same_as_primary(&context, files.rules())?,
         _ => files.rules(),
     };
+    if arguments.action == Action::Remove {
+        let (known, absent): (Vec<_>, Vec<_>) = given(arguments).into_iter().partition(|it| present.0.contains(it));
+        absent.iter().for_each(|line| context.out.say(&format!("There is no rule '{}'.", excerpt(line))));
+        if known.is_empty() {
+            return Ok(show_nodes(&context, &stored(&context)?, &states(&context)?));
+        }
+    }
     let wanted = if arguments.action == Action::Edit {
         edit(&context, &files, &present)?
     } else {
@@ -187,8 +194,12 @@ fn print_difference(context: &Context, old: &[String], new: &[String]) {
 
 const HEAD: &str = "# pg_hba.conf for all nodes. The first rule that matches decides. Comments are not kept.";
 
+fn given(arguments: &Arguments) -> Vec<String> {
+    SharedHba::of_file(&arguments.words.join("\n")).0
+}
+
 fn changed(mut rules: SharedHba, arguments: &Arguments) -> Result<SharedHba, String> {
-    let given = SharedHba::of_file(&arguments.words.join("\n")).0;
+    let given = given(arguments);
     match arguments.action {
         Action::Show | Action::Edit | Action::Unset => return Ok(SharedHba::default()),
         Action::Add if arguments.first => {
@@ -196,10 +207,7 @@ fn changed(mut rules: SharedHba, arguments: &Arguments) -> Result<SharedHba, Str
             rules.0.splice(..0, given);
         }
         Action::Add => rules.0.extend(given.into_iter().filter(|line| !rules.0.contains(line)).collect::<Vec<_>>()),
-        Action::Remove => match given.iter().find(|line| !rules.0.contains(line)) {
-            Some(line) => return Err(format!("there is no rule '{}'; pgbaton hba lists them", excerpt(line))),
-            None => rules.0.retain(|line| !given.contains(line)),
-        },
+        Action::Remove => rules.0.retain(|line| !given.contains(line)),
         Action::Set => {
             let name = arguments.words.concat();
             rules = rules_in(&read(&name).map_err(|error| format!("cannot read {name}: {error}"))?);

@@ -14,6 +14,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use serde_json::Value;
+
 use super::command_line::CommandLine;
 use super::error::{Error, refused_unchanged};
 use super::ignoring::Ignored;
@@ -21,6 +23,7 @@ use super::options::Options;
 use super::output::{Output, complain, confirm};
 use super::timeouts::Timeouts;
 use super::turn::{Idle, Reach, Turn};
+use crate::sys::environment::CallersVariables;
 use crate::sys::{Deadline, Interrupts, Pace, interruptions};
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
@@ -33,6 +36,7 @@ pub struct Invocation {
     pub line: Arc<CommandLine>,
     pub timeouts: Arc<Timeouts>,
     pub ignored: Arc<Ignored>,
+    pub callers_variables: Arc<CallersVariables>,
     progress: Arc<Mutex<Progress>>,
 }
 
@@ -46,6 +50,8 @@ struct Progress {
     /// `Some` from the first change on.
     held_interrupts: Option<Interrupts>,
     has_told_of_interrupt: bool,
+    /// `None` for a command that only looks.
+    has_changed: Option<bool>,
 }
 
 impl Invocation {
@@ -55,9 +61,14 @@ impl Invocation {
             timeouts: Arc::new(Timeouts::new(options.timeout)),
             ignored: Arc::new(Ignored::new(line.ignore.clone())),
             line: Arc::new(line),
+            callers_variables: Arc::default(),
             progress: Arc::default(),
             options,
         }
+    }
+
+    pub fn with_variables(self, variables: CallersVariables) -> Self {
+        Invocation { callers_variables: Arc::new(variables), ..self }
     }
 
     /// The same run, as if `-r` had named this resource.
@@ -142,12 +153,27 @@ impl Invocation {
             self.refuse_if_interrupted()?;
         }
         self.record_ignored();
+        self.progress().has_changed = Some(true);
         if !self.is_acting() {
             let held =
                 Interrupts::hold().map_err(|error| refused_unchanged(format!("cannot catch signals: {error}")))?;
             self.progress().held_interrupts = Some(held);
         }
         Ok(())
+    }
+
+    /// Makes it a command whose JSON says whether anything has changed.
+    pub fn may_change(&self) {
+        self.progress().has_changed.get_or_insert(false);
+    }
+
+    /// Prints the command's object, if JSON is wanted. One that has begun to act has changed something, unless its object
+    /// says otherwise.
+    pub fn json(&self, command: &str, mut object: Value) {
+        if let Some(has_changed) = self.progress().has_changed.filter(|_| object.get("changed").is_none()) {
+            object["changed"] = has_changed.into();
+        }
+        self.out.json(command, object);
     }
 
     /// Enters the findings that were ignored since the last call in the history.

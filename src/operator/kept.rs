@@ -176,7 +176,13 @@ fn waldump(context: &Context, item: &Item) -> Option<String> {
 }
 
 fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
-    let (instance, item) = (local(context)?, find(context, Some(path))?);
+    let instance = local(context)?;
+    if is_gone(context, path)? {
+        context.out.say(&format!("Nothing is kept aside as '{}'.", path.display()));
+        context.json("kept-remove", json!({"path": path.display().to_string(), "bytes": 0}));
+        return Ok(Exit::Done);
+    }
+    let item = find(context, Some(path))?;
     let (path, size) = (item.path().display().to_string(), size_of(&item.summary));
     let refuse_if_needed =
         || match inventory::need_for(&instance, &item).or_else(|| need_as_last_copy(context, &instance, &item)) {
@@ -252,9 +258,20 @@ fn summaries(context: &Context) -> Result<Vec<KeptAside>, Error> {
     Ok(items(context)?.into_iter().map(|item| item.summary).collect())
 }
 
+fn is_meant(item: &Item, path: &Path) -> bool {
+    item.path().ends_with(path) || path == Path::new(&item.summary.name)
+}
+
+/// Whether it is neither on this machine nor in another node's list.
+fn is_gone(context: &Context, path: &Path) -> Result<bool, Error> {
+    let lists = reports::read_kept(&context.cluster, &context.snapshot.cib);
+    let of_others = lists.iter().filter(|(node, _)| Some(node) != context.snapshot.here.as_ref());
+    let is_elsewhere = of_others.flat_map(|(_, list)| list.iter().flatten()).any(|kept| path.ends_with(&kept.name));
+    Ok(!is_elsewhere && !path.exists() && !items(context)?.iter().any(|item| is_meant(item, path)))
+}
+
 /// Only what the agent has made can be found, whatever path is given.
 fn find(context: &Context, wanted: Option<&Path>) -> Result<Item, Error> {
-    let is_meant = |item: &Item, path: &Path| item.path().ends_with(path) || path == Path::new(&item.summary.name);
     items(context)?.into_iter().find(|item| wanted.is_none_or(|path| is_meant(item, path))).ok_or_else(|| {
         let named = wanted.map(|path| format!(" as '{}'", path.display())).unwrap_or_default();
         let cure = format!("{} kept list shows the names, and the node to run this on", context.program());

@@ -46,6 +46,7 @@ pub(super) fn run_within(
     command: impl FnOnce() -> Outcome,
 ) -> Outcome {
     let command = || invocation.timeouts.repeating_late_looks(command);
+    invocation.may_change();
     if invocation.line.is_dry_run {
         return command();
     }
@@ -54,7 +55,7 @@ pub(super) fn run_within(
             Ok(Awaited::Succeeded) if repeated == Repeated::IsDone => {
                 invocation.out.step("that command has succeeded, so nothing is left to do");
                 print_state(invocation);
-                invocation.out.json("repeated", json!({}));
+                invocation.json("repeated", json!({}));
                 return Ok(Exit::Done);
             }
             Ok(Awaited::Succeeded | Awaited::Failed) => {}

@@ -63,12 +63,15 @@ fn begin_pause(invocation: &Invocation, arguments: &PauseArguments) -> Outcome {
     let context = settled(&Context::to_change(invocation)?)?;
     let reason = arguments.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     let wish = Pause { until: arguments.time.map(|it| (now() + it).into()), by: context.who() + &reason };
-    refuse_surprises(&context, &wish)?;
-    pause::begin(&context.snapshot.cib, &context.definition, &wish, invocation.deadline(5))?;
-    out.step("asked Pacemaker to cancel the monitors");
+    let is_new = context.definition.pause.as_ref() != Some(&wish);
+    if is_new {
+        refuse_surprises(&context, &wish)?;
+        pause::begin(&context.snapshot.cib, &context.definition, &wish, invocation.deadline(5))?;
+        out.step("asked Pacemaker to cancel the monitors");
+    }
     await_monitors(&context, false)?;
     out.step(&format!("paused {wish}"));
-    context.json("pause", json!({"until": wish.until.map(|it| it.to_string()), "by": wish.by}));
+    context.json("pause", json!({"until": wish.until.map(|it| it.to_string()), "by": wish.by, "changed": is_new}));
     Ok(Exit::Done)
 }
 

@@ -67,6 +67,7 @@ pub(super) fn add(context: &Context, request: Request, is_dry_run: bool, yes: bo
     if let Some(other) = others.iter().find(|other| other.at == at && other.command != entry.command) {
         return Err(Exit::Refused.because(format!("{} is scheduled already; cancel that first", other.in_words())));
     }
+    let is_new = !others.contains(&entry);
     let text = format!("{}, in {}", entry.in_words(), span(time_until(at)?));
     if is_dry_run {
         context.out.say(&format!("Would schedule {text}."));
@@ -79,7 +80,10 @@ pub(super) fn add(context: &Context, request: Request, is_dry_run: bool, yes: bo
         stored.inspect_err(|_| drop(switch_timer("disable", at)))?;
         context.out.say(&format!("Scheduled {text}. {} must be in the cluster then.", entry.node));
     }
-    context.json("scheduled", json!({"scheduled": [as_json(&entry)], "dry_run": is_dry_run}));
+    context.json(
+        "scheduled",
+        json!({"scheduled": [as_json(&entry)], "dry_run": is_dry_run, "changed": is_new && !is_dry_run}),
+    );
     Ok(Exit::Done)
 }
 
@@ -95,10 +99,10 @@ pub(super) fn cancel(invocation: &Invocation, verb: &str, at: Option<Moment>, is
     let context = Context::to_change(invocation)?;
     let (cib, mut entries) = (&context.snapshot.cib, schedule::read(&context.snapshot.cib, &context.cluster));
     entries.retain(|entry| entry.verb() == verb);
-    if let Some(other) = entries.first().filter(|_| at.is_some_and(|at| entries.iter().all(|entry| entry.at != at))) {
-        return Err(Exit::Usage.because(format!("no {verb} has that time, but there is {}", other.in_words())));
+    let remaining: Vec<_> = entries.extract_if(.., |entry| at.is_some_and(|at| entry.at != at)).collect();
+    for other in &remaining {
+        context.out.labelled(Tone::Warning, "warn  ", &format!("still scheduled: {}", other.in_words()));
     }
-    entries.retain(|entry| at.is_none_or(|at| entry.at == at));
     for entry in &entries {
         if is_dry_run {
             context.out.command("would: ", &schedule::remove_command(&context.cluster, entry));
@@ -113,10 +117,10 @@ pub(super) fn cancel(invocation: &Invocation, verb: &str, at: Option<Moment>, is
         context.out.say(&format!("Cancelled {}{but}.", entry.in_words()));
     }
     if entries.is_empty() {
-        context.out.say(&format!("No {verb} is scheduled."));
+        context.out.say(&format!("No {verb} is scheduled{}.", if at.is_some() { " for that time" } else { "" }));
     }
-    context
-        .json("scheduled", json!({"cancelled": entries.iter().map(as_json).collect::<Value>(), "dry_run": is_dry_run}));
+    let [cancelled, remaining] = [entries, remaining].map(|list| list.iter().map(as_json).collect::<Value>());
+    context.json("scheduled", json!({"cancelled": cancelled, "scheduled": remaining, "dry_run": is_dry_run}));
     Ok(Exit::Done)
 }
 

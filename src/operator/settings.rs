@@ -17,7 +17,7 @@ use crate::policy::change::pending::Effect;
 use crate::policy::overview::commits;
 use crate::policy::overview::facts::Source;
 use crate::survey::overview;
-use crate::types::{NodeName, SharedSettings, SyncMode, excerpt, quoted};
+use crate::types::{NodeName, SharedSettings, SyncMode, excerpt, joined, quoted};
 
 /// Show or change PostgreSQL's settings on all nodes
 #[derive(Debug, clap::Args)]
@@ -59,7 +59,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
         let context = Context::to_change(invocation)?;
         let wanted = match arguments.action {
             Action::Edit => edit(&context)?,
-            _ => storable(&changed(stored(&context)?, arguments).map_err(|why| Exit::Usage.because(why))?.to_string())?,
+            _ => changed(&context, arguments)?,
         };
         store(&context, &wanted, arguments.dry_run, arguments.yes)
     })
@@ -77,15 +77,28 @@ fn stored(context: &Context) -> Result<SharedSettings, Error> {
     })
 }
 
-fn changed(mut settings: SharedSettings, arguments: &Arguments) -> Result<SharedSettings, String> {
+fn changed(context: &Context, arguments: &Arguments) -> Result<SharedSettings, Error> {
+    let (mut settings, mut mistakes) = (stored(context)?, Vec::new());
     for word in &arguments.settings {
         if arguments.action == Action::Set {
-            settings.set(word)?;
+            mistakes.extend(settings.set(word).err());
+        } else if !SharedSettings::is_name(word) {
+            mistakes.push(format!("'{}' is not the name of a setting; unset takes names alone", excerpt(word)));
         } else if !settings.unset(word) {
-            return Err(format!("'{}' is not among the shared settings; pgbaton settings lists them", excerpt(word)));
+            context.out.say(&format!("{} is not among the shared settings.", excerpt(word)));
         }
     }
-    Ok(settings)
+    refuse_mistakes(context, &settings, mistakes)?;
+    storable(&settings.to_string())
+}
+
+/// PostgreSQL is asked about the `others` too, so that one attempt shows all.
+fn refuse_mistakes(context: &Context, others: &SharedSettings, mut mistakes: Vec<String>) -> Result<(), Error> {
+    if mistakes.is_empty() {
+        return Ok(());
+    }
+    mistakes.extend(postgresqls_complaint(context, others).map(|why| format!("PostgreSQL says: {why}")));
+    Err(Exit::Usage.because(mistakes.join("; ")))
 }
 
 type Effects = Vec<(NodeName, Effect)>;
@@ -269,11 +282,21 @@ fn warn_of_commits(context: &Context, before: &SharedSettings, wanted: &SharedSe
     }
 }
 
-/// Most mistakes are found by this node's PostgreSQL, if it has one, before any node sees them.
 fn check_here(context: &Context, wanted: &SharedSettings) -> Result<(), Error> {
-    let instance = overview::instance(context.snapshot.source, &context.definition).ok().filter(processes::is_running);
-    let checked = instance.map_or(Ok(()), |it| shared_settings::check(&it, wanted, context.deadline(5)));
-    checked.map_err(|why| Exit::Refused.because(format!("nothing was changed, because PostgreSQL says: {why}")))
+    match postgresqls_complaint(context, wanted) {
+        Some(why) => Err(Exit::Refused.because(format!("nothing was changed, because PostgreSQL says: {why}"))),
+        None => Ok(()),
+    }
+}
+
+/// Most mistakes are found by this node's PostgreSQL, if it has one, before any node sees them.
+fn postgresqls_complaint(context: &Context, wanted: &SharedSettings) -> Option<String> {
+    let instance =
+        overview::instance(context.snapshot.source, &context.definition).ok().filter(processes::is_running)?;
+    let first = shared_settings::check(&instance, wanted, context.deadline(5)).err()?;
+    // It ends at the first mistake.
+    let each = wanted.each().filter_map(|one| shared_settings::check(&instance, &one, context.deadline(5)).err());
+    Some(joined(each, "; ")).filter(|all| !all.is_empty()).or(Some(first))
 }
 
 fn replace(context: &Context, old: &str, new: &SharedSettings) -> Result<Effects, Error> {
@@ -306,6 +329,8 @@ fn edit(context: &Context) -> Result<SharedSettings, Error> {
         Exit::Attention,
         |text| {
             let lines: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+            let (typed, mistakes) = SharedSettings::with_mistakes(&lines.join("\n"));
+            refuse_mistakes(context, &typed, mistakes)?;
             let wanted = storable(&lines.join("\n"))?;
             check_here(context, &wanted).map(|()| wanted)
         },

@@ -37,6 +37,13 @@ pub fn is_mislabelled(directory: &Path, deadline: Deadline) -> bool {
     Program::new(program).args(["-n", "-v"]).arg(directory).run(deadline).is_ok_and(|said| !said.trim().is_empty())
 }
 
+/// Whether the policy is enforced, and confines this program as PostgreSQL's server.
+pub fn confines(program: &Path) -> bool {
+    let label = File::open(program).ok().and_then(|file| label_of(&file)).unwrap_or_default();
+    let is_enforced = std::fs::read("/sys/fs/selinux/enforce").is_ok_and(|mode| mode.starts_with(b"1"));
+    is_enforced && String::from_utf8_lossy(&label).contains(":postgresql_exec_t:")
+}
+
 /// Gives a file the label of a directory, if that has one.
 pub fn label_like(file: &File, directory: &Path) -> io::Result<()> {
     let Some(label) = File::open(directory).ok().and_then(|directory| label_of(&directory)) else { return Ok(()) };

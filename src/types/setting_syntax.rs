@@ -21,15 +21,15 @@ pub(super) struct Assignment<'a> {
 }
 
 /// The assignments in a text.
-pub(super) fn assignments(text: &str) -> Result<Vec<Assignment<'_>>, String> {
+pub(super) fn assignments(text: &str) -> Vec<Result<Assignment<'_>, String>> {
     let (mut found, mut rest) = (Vec::new(), after_separators(text));
     while !rest.is_empty() {
         let is_comment = rest.starts_with('#');
         let (part, after) = rest.split_at(if is_comment { end_of_comment(rest) } else { end_of_assignment(rest) });
-        found.extend((!is_comment).then(|| assignment(part)).transpose()?);
+        found.extend((!is_comment).then(|| assignment(part)));
         rest = after_separators(after);
     }
-    Ok(found)
+    found
 }
 
 /// One word of a command line. The shell has taken the quotes off `name='value '`, so all after the `=` is the value,

@@ -36,10 +36,9 @@ impl SharedHba {
             matches!(c, ';' | '\n') && !is_quoted
         });
         let lines: Vec<_> = lines.map(canonical).filter(|line| !line.is_empty()).collect();
-        match lines.iter().zip(1..).find_map(|(line, number)| Some((number, objection(line)?))) {
-            Some((number, why)) => Err(format!("rule {number} {why}")),
-            None => Ok(SharedHba(lines)),
-        }
+        let mistake = |(line, number): (&String, usize)| Some(format!("rule {number} {}", objection(line)?));
+        let mistakes: Vec<_> = lines.iter().zip(1..).filter_map(mistake).collect();
+        if mistakes.is_empty() { Ok(SharedHba(lines)) } else { Err(mistakes.join("; ")) }
     }
 
     /// The parameter's value. It is ASCII, which Pacemaker 2.1.5 needs before a quote.

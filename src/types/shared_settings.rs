@@ -46,20 +46,40 @@ impl SharedSettings {
 
     /// Takes in one `name=value` of a command line, or one line `name = 'value'`.
     pub fn set(&mut self, assignment: &str) -> Result<(), String> {
-        let Assignment { name, value, doubt } = argument(assignment)?;
-        doubt.map_or_else(|| self.insert(name, value), Err)
+        self.take(argument(assignment)?)
     }
 
     /// Like `parse`, but it also refuses what is probably not meant as it is read. The agent applies such a value,
     /// since it may have been in effect for long.
     pub fn typed(text: &str) -> Result<Self, String> {
         let settings = text.parse()?;
-        assignments(text)?.into_iter().find_map(|it| it.doubt).map_or(Ok(settings), Err)
+        assignments(text).into_iter().flatten().find_map(|it| it.doubt).map_or(Ok(settings), Err)
+    }
+
+    /// The settings of a typed text that are well-formed, and what is wrong with each of the others.
+    pub fn with_mistakes(text: &str) -> (Self, Vec<String>) {
+        let mut settings = Self::default();
+        let mistakes =
+            assignments(text).into_iter().filter_map(|it| it.and_then(|it| settings.take(it)).err()).collect();
+        (settings, mistakes)
+    }
+
+    /// Each setting alone.
+    pub fn each(&self) -> impl Iterator<Item = Self> {
+        self.0.iter().map(|(name, value)| Self(BTreeMap::from([(name.clone(), value.clone())])))
+    }
+
+    pub fn is_name(word: &str) -> bool {
+        word.splitn(2, '.').all(is_identifier)
+    }
+
+    fn take(&mut self, Assignment { name, value, doubt }: Assignment<'_>) -> Result<(), String> {
+        doubt.map_or_else(|| self.insert(name, value), Err)
     }
 
     fn insert(&mut self, name: &str, value: String) -> Result<(), String> {
         let name = name.to_ascii_lowercase();
-        if !name.splitn(2, '.').all(is_identifier) || value.contains(char::is_control) {
+        if !Self::is_name(&name) || value.contains(char::is_control) {
             return Err(malformed(&format!("{name} = {value}")));
         }
         if let Some(why) = objection(&name, &value) {
@@ -127,8 +147,9 @@ impl FromStr for SharedSettings {
             return Err(format!("the settings have {} bytes; at most {LONGEST} are allowed", text.len()));
         }
         let mut settings = Self::default();
-        assignments(text)?.into_iter().try_for_each(|it| settings.insert(it.name, it.value))?;
-        Ok(settings)
+        let each = assignments(text).into_iter().map(|it| it.and_then(|it| settings.insert(it.name, it.value)));
+        let mistakes: Vec<_> = each.filter_map(Result::err).collect();
+        if mistakes.is_empty() { Ok(settings) } else { Err(mistakes.join("; ")) }
     }
 }
 

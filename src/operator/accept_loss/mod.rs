@@ -62,7 +62,7 @@ struct Plan {
 
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     one_at_a_time::run(invocation, Repeated::IsDone, || {
-        if !arguments.dry_run && finish_earlier_run(invocation)? {
+        if !arguments.dry_run && (finish_earlier_run(invocation)? || is_needless(invocation, arguments)?) {
             return Ok(Exit::Done);
         }
         let accepted = await_plan(invocation, arguments)?;
@@ -156,6 +156,18 @@ fn finish_earlier_run(invocation: &Invocation) -> Result<bool, Error> {
     overruling::lift_bans(&context.definition.clone, invocation.deadline(5))?;
     context.out.step(&format!("{} is the primary; the instances that were stopped for that may start", primary.name));
     context.json("accept-loss", json!({"primary": primary.name.as_str(), "dry_run": false}));
+    Ok(true)
+}
+
+/// Whether the cluster has the primary that the command is to give it, and says so.
+fn is_needless(invocation: &Invocation, arguments: &Arguments) -> Result<bool, Error> {
+    let context = Context::to_change(invocation)?;
+    let overview = context.overview(invocation.deadline(5))?;
+    let is_wished = |name: &NodeName| arguments.node.as_deref().is_none_or(|wished| wished == name.as_str());
+    let primary = overview.serving().filter(|it| is_wished(&it.name) && overview.server(&it.name).is_some());
+    let Some(primary) = primary.map(|it| &it.name) else { return Ok(false) };
+    context.out.say(&format!("{primary} takes writes, so there is nothing to give up."));
+    context.json("accept-loss", json!({"primary": primary, "dry_run": false}));
     Ok(true)
 }
 

@@ -118,6 +118,12 @@ fn accept(run: &Run<'_>) -> Outcome {
                 .map(|()| run.done("accepted", None)),
         };
     }
+    if let Some(Promotion { at, why, .. }) =
+        just_accepted(run).filter(|_| run.state.is_none() && run.holder().is_none())
+    {
+        out.say(&format!("the restore {} was accepted at {} UTC", why.unwrap_or_default(), at.plain()));
+        return Ok(run.done("none", None));
+    }
     let Some(state) = run.state.as_ref().filter(|state| state.has_reached_target()) else {
         return Err(refused("no restore waits at its target here; give one, or start the cluster with --cancel"));
     };
@@ -150,6 +156,15 @@ fn accept(run: &Run<'_>) -> Outcome {
     run.start_all()?;
     out.say("The other nodes follow by themselves; pgbaton status shows that. Take a new backup.");
     Ok(run.done("accepted", Some(state)))
+}
+
+/// The history's entry for a restore on this node that a repetition of `--accept` may mean. An older one must not pass
+/// for a new restore that has failed.
+fn just_accepted(run: &Run<'_>) -> Option<Promotion> {
+    let Context { snapshot, cluster, .. } = &run.context;
+    let history = promotion_history::parse(&snapshot.cib.property(&promotion_history::name(cluster))?).ok()?;
+    let is_recent = |it: &Promotion| run.overview.at.since(it.at) < std::time::Duration::from_hours(1);
+    history.entries.into_iter().take_while(is_recent).find(|it| it.node == run.node && it.is_restore())
 }
 
 /// Only people read that, so a failure does not hold up the restore.

@@ -97,7 +97,8 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
             // The administrator may have had it join.
             arguments.fence.check(runner, cib, nodes, circumstances)?.create(runner)?;
         }
-        if let Some(zone) = &arguments.zone {
+        let present_zone = overview.status.member(node.as_str()).and_then(|it| it.attributes.get(&attribute));
+        if let Some(zone) = arguments.zone.as_ref().filter(|zone| present_zone != Some(zone)) {
             let set = ["--node", node.as_str(), "--name", &attribute, "--update", zone];
             runner.run(&format!("put {node} in its zone"), Call::of("crm_attribute --type nodes").args(set))?;
         }

@@ -297,7 +297,7 @@ fn includes_conf_d(server: &Server) -> Result<bool, Error> {
 
 /// The programs run with `LC_ALL=C`, which would give the database no encoding.
 fn initdb(server: &Server) -> Call {
-    let locale = std::env::var("LANG").ok().filter(|it| it.to_lowercase().contains(".utf"));
+    let locale = machine::locale().filter(|it| it.to_lowercase().contains(".utf"));
     let locale = format!("--locale={}", locale.as_deref().unwrap_or("C.UTF-8"));
     let call = match server.paths.debian_name() {
         Some(name) => Call::of("pg_createcluster").args([&locale, &server.paths.major.to_string(), name, "--"]),

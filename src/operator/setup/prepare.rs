@@ -7,15 +7,19 @@ use super::copy_command::{CopyCommand, DEFAULT_ROLE};
 use super::fetching::Fetching;
 use super::machine::{Machine, plain_name};
 use super::manager::Manager;
-use super::runner::{Consent, Runner};
+use super::runner::{Consent, Runner, soon};
 use super::server::{Location, Server};
 use super::source::{Login, Source};
 use super::{copy, first, secrets, tls};
+use crate::cluster::address;
+use crate::cluster::cib::Cib;
 use crate::instance::installation::not_installed;
+use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::invocation::Invocation;
 use crate::operator::options::absolute;
 use crate::operator::turn::Reach;
+use crate::policy::overview::facts::Overview;
 use crate::policy::setup::admission::OWN_NETWORKS;
 use crate::policy::setup::configuration::Encryption;
 use crate::types::NodeName;
@@ -75,11 +79,46 @@ fn role(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
-    Runner::command(invocation, Reach::Node, arguments.consent, "node-prepare", |runner| match &arguments.from {
-        Some(host) => prepare_copy(runner, arguments, host.as_str()),
-        None if arguments.address.is_some() || arguments.no_address => prepare_first(runner, arguments),
-        None => Err(Exit::Usage.because("give --address or --no-address on the first node, and --from on the others")),
+    Runner::command(invocation, Reach::Node, arguments.consent, "node-prepare", |runner| {
+        if arguments.from.is_none() && arguments.address.is_none() && !arguments.no_address {
+            return Err(
+                Exit::Usage.because("give --address or --no-address on the first node, and --from on the others")
+            );
+        }
+        if let Some(resource) = running_resource(invocation, arguments) {
+            return Ok(format!(
+                "Pacemaker manages this node's instance of {resource} already; nothing was changed. For another \
+                 certificate or password, see pgbaton-tls(7)."
+            ));
+        }
+        match &arguments.from {
+            Some(host) => prepare_copy(runner, arguments, host.as_str()),
+            None => prepare_first(runner, arguments),
+        }
     })
+}
+
+/// The resource that runs here, if these arguments have prepared the node for it.
+fn running_resource(invocation: &Invocation, arguments: &Arguments) -> Option<String> {
+    let cib = Cib::query(soon()).ok()?;
+    let is_meant = |id: &&str| {
+        let Ok(context) = Context::to_look(&invocation.for_resource(id), soon()) else { return false };
+        let (parameters, here) = (context.definition.parameters(), context.snapshot.here.as_ref());
+        let Ok(Overview { status, .. }) = context.glance() else { return false };
+        let has_address = |ip: IpAddr| address::all(&cib).iter().any(|part| part.ip() == Some(ip));
+        let is_of_cluster = |host: &str| {
+            status.members.iter().any(|it| it.name.as_str() == host || it.address == host)
+                || host.parse().is_ok_and(has_address)
+                || context.definition.values.get("other_site").is_some_and(|site| site == host)
+        };
+        let is_that_instance = match &arguments.from {
+            Some(host) => parameters.pgport() == Ok(arguments.port) && is_of_cluster(host.as_str()),
+            None => arguments.location.find().is_ok_and(|server| server.paths.data == parameters.data_directory()),
+        };
+        let runs_here = status.members.iter().any(|it| Some(&it.name) == here && it.role.is_some());
+        is_that_instance && arguments.address.is_none_or(has_address) && runs_here
+    };
+    cib.resources().into_iter().find(is_meant).map(str::to_owned)
 }
 
 fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error> {

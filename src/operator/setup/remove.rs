@@ -11,7 +11,7 @@ use super::{fencing, foundation, resources, standbys};
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, corosync, drain, members, scores};
 use crate::operator::context::Context;
-use crate::operator::error::{Error, Exit, Outcome, refused};
+use crate::operator::error::{Error, Outcome, refused};
 use crate::operator::ignoring;
 use crate::operator::invocation::Invocation;
 use crate::operator::options::duration;
@@ -42,8 +42,20 @@ pub(super) struct Arguments {
 
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     Runner::command(invocation, Reach::Cluster, arguments.consent, "node-remove", |runner| {
-        let (nodes, names) = (&arguments.nodes, listed(&arguments.nodes, ", "));
         let resources = each_resource(invocation)?;
+        let context = Context::to_change(&resources[0])?;
+        let (overview, configured, mut nodes) = (context.glance()?, stack::configured()?, Vec::new());
+        for node in &arguments.nodes {
+            if configured.contains(node) || has_left_something(&context.snapshot.cib, &resources, node)? {
+                nodes.push(node.clone());
+            } else {
+                runner.warn(&format!("there is no node {node}, and nothing is left of one"));
+            }
+        }
+        if nodes.is_empty() {
+            return Ok("Nothing was changed.".to_owned());
+        }
+        let (nodes, names) = (&nodes, listed(&nodes, ", "));
         let permit = || -> Result<Vec<String>, Error> {
             let judge = |resource: &Invocation| {
                 let context = Context::to_look(resource, resource.deadline(5))?.running()?;
@@ -55,11 +67,6 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
             };
             Ok(resources.iter().map(judge).collect::<Result<Vec<_>, _>>()?.concat())
         };
-        let context = Context::to_change(&resources[0])?;
-        let (overview, configured) = (context.glance()?, stack::configured()?);
-        for node in nodes.iter().filter(|node| !configured.contains(node)) {
-            check_known(&context.snapshot.cib, &resources, node)?;
-        }
         permit()?.iter().for_each(|warning| runner.warn(warning));
         let here = overview.here.as_ref().ok_or_else(|| refused("this node's name is not known; try another node"))?;
         let stack = arguments.tool.check(runner, here, &[])?;
@@ -114,8 +121,8 @@ fn slots_of(node: &NodeName) -> [String; 3] {
     [SlotName::of(node).to_string(), joining_slot(node), copying_slot(node)]
 }
 
-/// A name that Corosync does not know is a typing error, unless an interrupted command has left something of it.
-fn check_known(cib: &Cib, resources: &[Invocation], node: &NodeName) -> Result<(), Error> {
+/// For a name that Corosync does not know: an interrupted command may have removed only that.
+fn has_left_something(cib: &Cib, resources: &[Invocation], node: &NodeName) -> Result<bool, Error> {
     let mut is_known =
         members::nodes(soon())?.contains(node) || fencing::devices(cib).iter().any(|device| device.lists(node));
     for resource in resources {
@@ -123,11 +130,7 @@ fn check_known(cib: &Cib, resources: &[Invocation], node: &NodeName) -> Result<(
         let counts = standbys::count_slots(&overview, None, &standbys::named(&slots_of(node)));
         is_known |= overview.status.member(node.as_str()).is_some() || counts.iter().any(|(_, count)| *count > Some(0));
     }
-    if is_known {
-        Ok(())
-    } else {
-        Err(Exit::NoSuchNode.because(format!("there is no node {node}, and nothing is left of one")))
-    }
+    Ok(is_known)
 }
 
 /// The disqualification is the last that the primary writes about an absent node, and would come too late otherwise.

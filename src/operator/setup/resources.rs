@@ -99,6 +99,9 @@ pub(super) fn name_in_use(cib: &Cib, name: &str) -> String {
 
 pub(super) fn set_property(runner: &Runner, cib: &Cib, name: &str, value: &str) -> Result<(), Error> {
     let name = &name_in_use(cib, name);
+    if cib.property(name).as_deref() == Some(value) {
+        return Ok(());
+    }
     let set = Call::of("crm_attribute --type crm_config").args(["--name", name, "--update", value]);
     runner.run(&format!("set {name}={value}"), set)
 }

@@ -21,7 +21,7 @@ use crate::operator::turn::Reach;
 use crate::policy::rejoin::speed::{Copied, Meter};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, since_boot, sync_filesystem_of};
-use crate::types::{as_user, for_shell};
+use crate::types::{Conninfo, as_user, for_shell};
 
 const AGAIN: &str = "run the same command again to go on";
 const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
@@ -35,6 +35,8 @@ pub(super) fn soon() -> Deadline {
 #[derive(Default)]
 pub(super) struct Call {
     words: Vec<String>,
+    /// More arguments, which would only clutter the printed command.
+    unprinted: Vec<String>,
     owner: Option<Owner>,
     input: String,
     shown_input: String,
@@ -68,6 +70,11 @@ impl Call {
     pub(super) fn args(mut self, words: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
         self.words.extend(words.into_iter().map(|word| word.as_ref().to_string_lossy().into_owned()));
         self
+    }
+
+    /// For a `psql`, which takes the last `-d`.
+    pub(super) fn in_session(self, session: &Conninfo) -> Self {
+        Call { unprinted: vec!["-d".to_owned(), session.expose().to_owned()], ..self }
     }
 
     pub(super) fn input(self, text: &str) -> Self {
@@ -132,7 +139,7 @@ impl Call {
         let stdin = File::open(input.path())?;
         let stdout = File::options().append(true).open(output.path())?;
         let stderr = stdout.try_clone()?;
-        Group::start(&program.args(&self.words[1..]), |command| {
+        Group::start(&program.args(&self.words[1..]).args(&self.unprinted), |command| {
             command.stdin(stdin).stdout(stdout).stderr(stderr);
         })
     }
@@ -197,6 +204,8 @@ pub(super) struct Runner {
     consent: Consent,
     steps: RefCell<Vec<Value>>,
     is_in_one_piece: Cell<bool>,
+    /// Whether any step was more than a wait.
+    has_changed: Cell<bool>,
     /// Where the steps write.
     places: RefCell<Vec<PathBuf>>,
 }
@@ -236,7 +245,8 @@ impl Runner {
             _ => error,
         })?;
         runner.out.say(if runner.is_dry() { "# This was a dry run; nothing was changed." } else { &last });
-        runner.out.json(name, json!({"dry_run": runner.is_dry(), "steps": runner.steps.take()}));
+        let (steps, changed) = (runner.steps.take(), runner.has_changed.get());
+        invocation.json(name, json!({"dry_run": runner.is_dry(), "steps": steps, "changed": changed}));
         Ok(Exit::Done)
     }
 
@@ -248,6 +258,7 @@ impl Runner {
             consent,
             steps: RefCell::default(),
             is_in_one_piece: Cell::new(false),
+            has_changed: Cell::new(false),
             places,
         }
     }
@@ -343,6 +354,7 @@ impl Runner {
         if self.is_dry() {
             return Ok(());
         }
+        self.has_changed.set(true);
         work()
             .and_then(|()| self.flush())
             .map_err(|why| Exit::Attention.because(format!("cannot {title}: {why}; {AGAIN}")))

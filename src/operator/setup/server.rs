@@ -16,6 +16,7 @@ use crate::instance::installation::{self, Paths};
 use crate::instance::process::processes;
 use crate::instance::psql::{self, Format};
 use crate::instance::server::upstream::SILENCE;
+use crate::instance::session_options::to_work;
 use crate::instance::{Instance, unit};
 use crate::operator::error::{Error, refused};
 use crate::operator::options::absolute;
@@ -27,9 +28,14 @@ use crate::types::Conninfo;
 pub(super) const SOCKETS: &str = "/var/run/postgresql";
 /// In `conf.d`: the one setting that differs between the nodes.
 pub(super) const NODE_FILE: &str = "pgbaton_node.conf";
-/// The database's owner must not choose the functions, and no commit may wait for a standby.
+/// For the commands that a dry run prints. The database's owner must not choose the functions, and no commit may wait for
+/// a standby.
 pub(super) const SESSION: &str = "dbname=postgres options='-c search_path=pg_catalog -c synchronous_commit=local'";
 const OLDEST: u32 = 13;
+
+fn session(major: u32) -> Conninfo {
+    Conninfo::default().with("dbname", "postgres").with("options", &to_work(None, Some(major)))
+}
 
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
@@ -173,7 +179,10 @@ impl Server {
     }
 
     pub(super) fn psql(&self) -> Call {
-        self.call("psql").args(psql::options(Format::Values)).args(self.psql_arguments())
+        self.call("psql")
+            .args(psql::options(Format::Values))
+            .args(self.psql_arguments())
+            .in_session(&session(self.paths.major))
     }
 
     pub(super) fn query(&self, sql: &str) -> Result<String, Error> {
@@ -181,7 +190,7 @@ impl Server {
     }
 
     pub(super) fn query_in(&self, database: &str, sql: &str) -> Result<String, Error> {
-        let session = SESSION.parse::<Conninfo>().map_err(refused)?.with("dbname", database);
+        let session = session(self.paths.major).with("dbname", database);
         let psql = psql::program(&self.instance, &self.owner, Format::Values).args(self.psql_arguments());
         let rows = psql.args(["-d", session.expose(), "-c", sql]).run(soon()).map(|rows| rows.trim_end().to_owned());
         rows.map_err(|error| refused(format!("{error}; postgres must be able to log in by the Unix socket")))

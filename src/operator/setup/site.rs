@@ -13,6 +13,7 @@ use super::resources::{self, Addition, Layout, site_constraints, ticket_name};
 use super::runner::{Call, Runner, soon};
 use super::server::{NODE_FILE, Server};
 use super::source::{Login, Source, dropping};
+use super::standbys::named;
 use crate::cluster::parameter::Change;
 use crate::cluster::site;
 use crate::instance::files::shared_hba::HbaFiles;
@@ -107,7 +108,12 @@ impl<'a> Other<'a> {
     /// The site has its own slot there by now.
     pub(super) fn drop_slots(&self, runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {
         let slots: Vec<_> = nodes.iter().map(joining_slot).collect();
-        runner.run("drop the slot of the copy at the other site", self.reach()?.psql().input(&dropping(&slots)))
+        let (source, count) =
+            (self.reach()?, format!("SELECT count(*) FROM pg_replication_slots WHERE {}", named(&slots)));
+        if !runner.is_dry() && source.query(&count)?.trim() == "0" {
+            return Ok(());
+        }
+        runner.run("drop the slot of the copy at the other site", source.psql().input(&dropping(&slots)))
     }
 }
 

@@ -11,10 +11,11 @@ use super::{crmsh, secrets};
 use crate::cluster::cib::Cib;
 use crate::cluster::{corosync, scheduler};
 use crate::operator::error::{Error, refused};
-use crate::sys::Program;
+use crate::sys::{Program, read_text};
 use crate::types::{NodeName, listed};
 
 const JOINING: Duration = Duration::from_secs(180);
+const KNOWN_HOSTS: &str = "/var/lib/pcsd/known-hosts";
 const NO_START: &str = "journalctl on that node tells why; with SBD, it needs the watchdog and the disks";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -81,6 +82,13 @@ fn wait_until_online(runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {
         let absent = absent(&Cib::query(soon())?, nodes)?;
         Ok((!absent.is_empty()).then(|| format!("not online yet: {}", listed(&absent, ", "))))
     })
+}
+
+/// pcs has no other way to tell that than these words.
+fn rejects_token(node: &NodeName) -> bool {
+    let ask = Program::in_path("pcs").args(["--request-timeout=5", "status", "pcsd", node.as_str()]);
+    let is_known = read_text(KNOWN_HOSTS).is_ok_and(|hosts| hosts.contains(&format!("\"{node}\"")));
+    is_known && ask.output(soon()).is_ok_and(|said| said.stdout.contains("Unable to authenticate"))
 }
 
 fn names(nodes: &[NodeName]) -> impl Iterator<Item = &str> {
@@ -214,6 +222,11 @@ impl Stack {
         if self.tool == Tool::Crmsh {
             let up: Vec<_> = nodes.iter().filter(|node| !down.contains(node)).cloned().collect();
             return crmsh::remove(runner, &up, nodes, &self.others(&configured()?, nodes));
+        }
+        // pcs passes over a node that it does not know, but not over a new machine of that name, which rejects its token.
+        for node in down.iter().filter(|node| rejects_token(node)) {
+            runner
+                .run(&format!("have pcs forget its login to {node}"), Call::of("pcs host deauth").arg(node.as_str()))?;
         }
         // pcs cannot ask a node that is down about quorum, which the caller has checked.
         let force = ["--skip-offline", "--force"].into_iter().filter(|_| !down.is_empty());

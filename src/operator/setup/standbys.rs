@@ -75,9 +75,14 @@ pub(super) fn admit(
             ))
         })?;
         let node = waiting.remove(ready);
-        let path = format!("//rsc_location[@id=\"{}\"]", joining_ban(clone, &node).get("id"));
+        let ban = joining_ban(clone, &node).get("id").to_owned();
+        let is_banned =
+            runner.is_dry() || Context::to_look(invocation, soon())?.definition.moves.iter().any(|it| it.id == ban);
         runner.in_one_piece(|| {
-            runner.run(&format!("let {node} be promoted"), resources::delete(&path))?;
+            if is_banned {
+                let path = format!("//rsc_location[@id=\"{ban}\"]");
+                runner.run(&format!("let {node} be promoted"), resources::delete(&path))?;
+            }
             drop_slots(runner, invocation, &[joining_slot(&node)])
         })?;
     }
@@ -156,6 +161,10 @@ pub(super) fn named(slots: &[String]) -> String {
 /// The WAL sender of a node that has lost its power holds the slot until `wal_sender_timeout`.
 pub(super) fn drop_slots(runner: &Runner, invocation: &Invocation, slots: &[String]) -> Result<(), Error> {
     let condition = named(slots);
+    let are_gone = |overview: Overview| count_slots(&overview, None, &condition).iter().all(|(_, it)| *it == Some(0));
+    if !runner.is_dry() && look(invocation).is_ok_and(are_gone) {
+        return Ok(());
+    }
     let drop = format!(
         "SELECT CASE WHEN active THEN pg_terminate_backend(active_pid)::text\n    \
          ELSE pg_drop_replication_slot(slot_name)::text END\nFROM pg_replication_slots WHERE {condition}"

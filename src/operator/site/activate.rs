@@ -66,9 +66,11 @@ pub(super) struct Arguments {
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let sites = Sites::look(invocation)?;
     let is_plain = arguments.via.is_none() && arguments.token.is_none() && !arguments.other_site_is_lost;
+    // Then a swap or a takeover has succeeded. While both sites take writes, neither has.
+    let is_only_writer = !sites.other.as_ref().is_ok_and(|other| other.server.role == Role::Primary);
     match (arguments.above, sites.overview.primaries().first().map(|it| it.name.clone()), &arguments.via) {
         (Some(timeline), ..) => go_above(&sites, Timeline(timeline), arguments)?,
-        (_, Some(primary), _) if is_plain && sites.ticket.is_granted => {
+        (_, Some(primary), _) if (is_plain || is_only_writer) && sites.ticket.is_granted => {
             sites.context.out.say(&format!("This site is active already: {primary} is the primary."));
             report(&sites.context, arguments, Occasion::Resumed, Some(&primary), json!({}));
         }

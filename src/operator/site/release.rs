@@ -64,6 +64,15 @@ enum Plan {
 
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     let mut sites = Sites::look(invocation)?;
+    let is_plain = arguments.system.is_none() && !arguments.discard;
+    let other_writes = sites.other.as_ref().is_ok_and(|other| {
+        other.server.role == Role::Primary && Some(other.server.system) == Known::of(&sites.overview.records).system
+    });
+    if is_plain && other_writes && !sites.ticket.is_granted && sites.overview.primaries().is_empty() {
+        sites.context.out.say("This site is released already, and the other one takes writes.");
+        sites.context.json("site", json!({"token": null, "dry_run": arguments.dry_run}));
+        return Ok(Exit::Done);
+    }
     let planned = plan(&sites, arguments)?;
     let question = question(&sites, &planned);
     if arguments.dry_run {
@@ -85,7 +94,9 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     sites.await_demotion(arguments.wait)?;
     sites.context.out.step("this site takes no writes");
     let token = finish(&sites, &planned)?;
-    sites.context.json("site", json!({"token": token.map(|token| token.to_string()), "dry_run": false}));
+    let changed = sites.ticket.is_granted || matches!(planned, Plan::Discard(_));
+    let token = token.map(|token| token.to_string());
+    sites.context.json("site", json!({"token": token, "dry_run": false, "changed": changed}));
     Ok(Exit::Done)
 }
 

@@ -29,9 +29,10 @@ pub struct Loaded {
 pub enum Origin {
     /// From `start_opts`, or an option of the agent's.
     CommandLine,
-    /// From another file than the agent's, or it is the default.
+    /// From another file than the agent's.
     Elsewhere,
-    /// From the agent's file, unless the agent's own session hides the source.
+    /// From the agent's file, unless the agent's own session hides the source. The source also stays `default` for a
+    /// value that comes to the same, as `wal_buffers = -1` does.
     SharedOrUnknown,
 }
 

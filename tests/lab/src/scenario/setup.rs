@@ -143,7 +143,7 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
 
     install_packages(&only(five, &FIVE[3..]), "postgresql pcs")?;
     says(five, "srv1", &format!("pgbaton node add srv4 {FENCE}"), 107, &["no finished copy"])?;
-    says(five, "srv2", "pgbaton node prepare --from srv1 --yes", 107, &["Pacemaker manages"])?;
+    says(five, "srv2", "pgbaton node prepare --from srv1 --yes", 0, &["Pacemaker manages", "nothing was changed"])?;
     type_in(five, add, "")?;
     five.wait_until_all_in_sync(Rule::Any(1))?;
     assert_is_well(five)?;
@@ -151,7 +151,7 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
 
     says(five, "srv2", "pgbaton node remove srv1 --yes", 107, &["is the primary"])?;
     says(five, "srv1", "pgbaton node remove srv3 srv4 srv5 --yes", 107, &["lose quorum"])?;
-    says(five, "srv1", "pgbaton node remove srv9 --yes", 68, &["no node srv9"])?;
+    says(five, "srv1", "pgbaton node remove srv9 --yes", 0, &["no node srv9"])?;
     says(five, "srv1", "pgbaton node remove srv2 --dry-run", 0, &["pcs cluster node remove srv2"])?;
     kill_at(five, "srv1", "pgbaton node remove srv4 srv5 --yes", "forget srv4")?;
     type_in(five, remove, "")?;

@@ -66,7 +66,7 @@ pub(crate) fn accept(lab: &Lab, client: Client, (console, node): (&str, &str), r
     demand(lab.sql(promoted, &near)? == "t", format!("{history} contradicts {plan}"))?;
     let entry = [&format!("root@{console} ran accept-loss: fire")[..], &format!("{promoted} goes on from")];
     assert_says(&lab.expect(console, "pgbaton history", &[0])?, &entry)?;
-    assert_says(&lab.expect(console, "pgbaton accept-loss --yes", &[107])?, &["takes writes"])?;
+    assert_says(&lab.expect(console, "pgbaton accept-loss --yes", &[0])?, &["nothing to give up"])?;
     lab.remark(format!("{lost} rows given up, last commit {}", plan["last_commit_at"]));
     client.stop()?.assert_no_two_writers().map(|()| lost)
 }

@@ -27,13 +27,13 @@ pub(crate) fn in_a_healthy_cluster(lab: &Lab) -> Verdict {
     lab.expect(&here, &format!("cibadmin --query | sed '1{{{newer}}}' >/tmp/newer.xml"), &[0])?;
     lab.expect(&here, "cibadmin --query | sed 's/srv1/$(id)/' >/tmp/hostile.xml", &[0])?;
     let all = [&LOOKING[..], &CHANGING, &LOCAL].concat();
-    let of_primary = [format!("switchover -y --to {primary}"), format!("reinit {primary} --yes")];
+    let of_primary = format!("reinit {primary} --yes");
     let table: [(&str, &[&str], i32, &str); 14] = [
-        ("pgbaton", &["convert"], 105, "nothing to convert"),
+        ("pgbaton", &["convert pgsqld"], 105, "nothing to convert"),
         (NOBODY, &["convert"], 77, "use sudo"),
         ("pgbaton -r pgsql", &["health"], 64, "choose with --pgport"),
         ("pgbaton", &WITH_NODE, 68, "there is no node 'srv9'; name one of"),
-        ("pgbaton", &of_primary.each_ref().map(String::as_str), 107, "is the primary"),
+        ("pgbaton", &[&of_primary], 107, "is the primary"),
         ("pgbaton", &["stats", "status --all", "pause --for ever", "switchover --to"], 64, "see --help"),
         ("pgbaton", &["switchover", "pause"], 64, "add --yes"),
         ("PGBATON_RESOURCE=other pgbaton", &all, 105, "no resource 'other'; name one of pgsql"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::reload::restarts;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
-use crate::harness::operator::assert_says;
+use crate::harness::operator::{assert_says, with_tool};
 use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 
@@ -158,11 +158,12 @@ pub(crate) fn restart_of_a_needed_standby(lab: &Lab) -> Verdict {
 pub(crate) fn restart_on_a_busy_node(lab: &Lab) -> Verdict {
     const SLOW: &str = r#"mkdir -p /tmp/slow; cd /tmp/slow; rm -f done
         printf '#!/bin/sh\n[ -e /tmp/slow/done ] || sleep 6\ntouch /tmp/slow/done\nexec /usr/sbin/crm_simulate "$@"\n' >crm_simulate
-        chmod +x crm_simulate; PATH=/tmp/slow:$PATH"#;
+        chmod +x crm_simulate"#;
     let (primary, standby) = (lab.primary()?, lab.a_standby()?);
     lab.set_parameter("sync", "on")?;
     lab.wait_for_words(&primary, "primary, 2 of 2 in sync")?;
-    let restart = format!("{SLOW} pgbaton restart {standby} --yes --wait 60s");
+    let slowly = with_tool("/tmp/slow/crm_simulate");
+    let restart = format!("{SLOW}; {slowly} pgbaton restart {standby} --yes --wait 60s");
     types(lab, &format!("{restart} --timeout 5"), 112, &["crm_simulate"])?;
     let rank = format!("crm_attribute --type nodes --node {standby} --name pgbaton-pgsql-sync");
     let restarted = types(lab, &format!("{rank} --update no; {restart}"), 0, &[&format!("{standby} is back")]);

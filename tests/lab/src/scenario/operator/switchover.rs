@@ -42,7 +42,7 @@ pub(crate) fn is_refused(lab: &Lab) -> Verdict {
     for (obstacle, words) in [
         (format!("pgsql-clone --move --promoted --node {old} --force"), "cli-prefer-pgsql-clone binds the primary"),
         (format!("pgsql-clone --ban --promoted --node {new}"), "keeps the primary off"),
-        (format!("pgsql-vip --ban --node {new}"), "Pacemaker would"),
+        (format!("pgsql-vip --ban --node {new}"), "because of the constraint cli-ban-pgsql-vip"),
     ] {
         lab.expect(&here, &format!("crm_resource -r {obstacle} >&2"), &[0])?;
         let told = lab.expect(&here, &format!("pgbaton switchover --to {new} --yes"), &[107]);
@@ -52,7 +52,7 @@ pub(crate) fn is_refused(lab: &Lab) -> Verdict {
     let preference =
         format!("pcs constraint location pgsql-clone rule constraint-id=home role=Promoted score=50 '#uname' eq {old}");
     let line = format!("{preference}; pgbaton switchover --yes; code=$?; pcs constraint delete home; exit $code");
-    assert_says(&lab.expect(&here, &line, &[107])?, &[&format!("afterwards Pacemaker would promote pgsql on {old}")])?;
+    assert_says(&lab.expect(&here, &line, &[107])?, &[&format!("move the primary to {old}"), "the constraint home"])?;
     lab.expect(&here, "echo no | script -qec 'pgbaton switchover' /dev/null >&2", &[1])?;
     if lab.server_of(&old)? == server { Ok(()) } else { unexpected("the primary was restarted") }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::conditions::Condition;
-use crate::harness::operator::assert_says;
+use crate::harness::operator::{assert_says, with_tool};
 use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
@@ -131,13 +131,11 @@ pub(crate) fn turn_without_the_attribute_daemon(lab: &Lab) -> Verdict {
         [ $(wc -l </run/early/calls) -le $(cat /run/early/refusals) ] || exec /usr/sbin/attrd_updater "$@"
         echo "attrd_updater: Could not connect to attrd: Connection refused" >&2; exit 102"#;
     let node = lab.a_standby()?;
-    let install = format!(
-        "mkdir -p /run/early /root/early && install /dev/stdin /root/early/attrd_updater <<'END'\n{REFUSING}\nEND"
-    );
+    let install = format!("mkdir -p /run/early && install /dev/stdin /root/attrd_updater <<'END'\n{REFUSING}\nEND");
     lab.run(&node, &["bash", "-c", &install])?;
     let reload = |refusals: u32, code| {
         let prepare = format!("echo {refusals} >/run/early/refusals; : >/run/early/calls");
-        lab.expect(&node, &format!("{prepare}; PATH=/root/early:$PATH pgbaton reload {node}"), &[code])
+        lab.expect(&node, &format!("{prepare}; {} pgbaton reload {node}", with_tool("/root/attrd_updater")), &[code])
     };
     assert_says(&reload(3, 0)?, &[&format!("{node}: reloaded")])?;
     assert_says(&reload(1000, 112)?, &["Could not connect to attrd"])
