@@ -96,7 +96,8 @@ DOC_DIR = $(DESTDIR)$(PREFIX)/share/doc/$(PACKAGE)
 DOCUMENTS = README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
 .PHONY: install-packaged
 install-packaged: install
-	$(INSTALL) -d -m 0750 $(DESTDIR)/var/log/pgbaton
+	$(INSTALL) -d -m 0755 $(DESTDIR)/var/log/pgbaton
+	$(INSTALL) -D -m 0644 packaging/needrestart $(DESTDIR)/etc/needrestart/conf.d/pgbaton.conf
 	$(INSTALL) -D -m 0644 packaging/logrotate $(DESTDIR)/etc/logrotate.d/$(PACKAGE)
 	$(INSTALL) -D -m 0644 packaging/sos $(DESTDIR)/etc/sos/extras.d/pgbaton
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal

@@ -76,8 +76,8 @@ trap 'rm -f "$cib" "$cib.before"' EXIT
 pcs cluster cib "$cib"
 cp "$cib" "$cib.before"
 
-# The cloud's agent fails every action, even a probe and a stop, if it lacks its credentials or a library. Pacemaker would
-# fence each node for that. So the address is unmanaged until all probes are clean.
+# The cloud's agent fails every action, even a probe and a stop, if it lacks a tool or a library. Pacemaker would
+# fence each node for that. So the address is unmanaged until all probes are clean. Missing rights show only in a start.
 # These timeouts are the longest that any of the four agents advises. A node is fenced if a later stop fails.
 recovery=(migration-threshold=5 failure-timeout=60s)
 pcs -f "$cib" resource create "$cloud" "ocf:heartbeat:$agent" "${parameters[@]}" "$@" \
@@ -126,3 +126,5 @@ pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-address symm
 pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-address symmetrical=false kind=Optional
 
 pcs cluster cib-push "$cib" diff-against="$cib.before"
+
+echo "A probe does not show missing rights in the cloud; try each node with: pgbaton switchover --to NODE"

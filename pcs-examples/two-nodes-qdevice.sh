@@ -92,7 +92,7 @@ done
 # With sync=strict, writes would stop whenever one of the two nodes is away.
 # pcs adds "op reload-agent timeout=120s" from the meta-data; a restart in place has to fit into that.
 # With a stickiness below the promotion scores, Pacemaker before 2.1.7 may restart a standby along with the primary.
-# pcs 0.12 asks for "meta" after "promotable", with which older versions would set those options on the primitive.
+# The options of the clone come apart, since the versions of pcs differ on a "meta" after "promotable".
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" sync="$SYNC" ${START_OPTS:+start_opts="$START_OPTS"} \
     op start timeout=60s \
     op stop timeout=60s \
@@ -102,7 +102,8 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" s
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
     meta resource-stickiness=2000 \
-    promotable promoted-max=1 notify=true interleave=true
+    promotable
+pcs -f "$cib" resource meta pgsql-clone promoted-max=1 notify=true interleave=true
 
 pcs -f "$cib" resource create pgsql-vip ocf:heartbeat:IPaddr2 ip="$VIP" cidr_netmask="$VIP_PREFIX" \
     op monitor interval=10s

@@ -122,7 +122,8 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" s
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
     meta resource-stickiness=2000 \
-    promotable promoted-max=1 notify=true interleave=true
+    promotable
+pcs -f "$cib" resource meta pgsql-clone promoted-max=1 notify=true interleave=true
 
 # Only the site that has the ticket promotes a node.
 pcs -f "$cib" constraint ticket add pgsql-write Promoted pgsql-clone loss-policy=demote

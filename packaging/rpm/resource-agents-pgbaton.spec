@@ -60,7 +60,10 @@ fi
 %dir %{_sysconfdir}/sos
 %dir %{_sysconfdir}/sos/extras.d
 %config(noreplace) %{_sysconfdir}/sos/extras.d/pgbaton
-%dir %attr(0750,root,root) %{_localstatedir}/log/pgbaton
+%dir %{_sysconfdir}/needrestart
+%dir %{_sysconfdir}/needrestart/conf.d
+%config(noreplace) %{_sysconfdir}/needrestart/conf.d/pgbaton.conf
+%dir %{_localstatedir}/log/pgbaton
 %{_prefix}/sbin/pgbaton
 %{_prefix}/lib/ocf/resource.d/pgbaton
 %{_prefix}/lib/systemd/system/pgbaton-*
