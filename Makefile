@@ -26,6 +26,7 @@
 ##   campaign-sites   random faults, swaps and activations of two sites: SEED, FAULTS
 ##   campaign-lasting faults that stay, and only the advice of status: SEED, FAULTS on each of three clusters
 ##   campaign-optional  a broken archive, a full /run and the like, and then a failover or a switchover: SEED, FAULTS
+##   campaign-shared  commands beside other resources and forgotten constraints, on hardened machines: SEED, FAULTS
 ##   bench            pgbaton beside two other agents, Patroni and Pacemaker alone; EARLIER=COMMIT
 ##                    adds that version, SYNC=off adds sync=off, GOALS=1 runs only goals and charts
 ##
@@ -179,6 +180,7 @@ lab-campaigns:
 	@$(MAKE) --no-print-directory campaign-commands SEED=52 SYNC=off
 	@$(MAKE) --no-print-directory campaign-sites SEED=1 FAULTS=30
 	@$(MAKE) --no-print-directory campaign-optional SEED=1
+	@$(MAKE) --no-print-directory campaign-shared SEED=1
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
 	@LAB_DISKS=xfs $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SBD=1 SYNC=on SEED=46 FAULTS=20 MINUTES=
 
@@ -301,6 +303,12 @@ campaign-optional: lab-ready
 		for round in $$(seq 0 $$(($(or $(FAULTS),30) - 1))); do echo "LAB_ROUND=$$round"; \
 			LAB_ROUND=$$round $(LAB) scenario --install $(DEB) optional_fault || status=1; \
 		done; $(LAB) down; exit $$status
+
+.PHONY: campaign-shared
+campaign-shared: lab-ready
+	@export LAB_SEED=$(or $(SEED),$$(date +%s)); echo "a shared cluster with seed $$LAB_SEED"; \
+		LAB_COMMANDS=$(or $(FAULTS),30) $(LAB) scenario --install $(DEB) commands_in_a_shared_cluster; \
+		status=$$?; $(LAB) down; exit $$status
 
 # The previous release. The scenarios that upgrade begin with it; only they need git's history. It is built once, and
 # without LTO, which would take minutes.

@@ -50,6 +50,7 @@ const PACKAGES: &[&str] = &[
     "resource-agents-paf",
     "rsync",
     "sbd",
+    "sudo",
     "systemd",
     "systemd-sysv",
     "xinetd",

@@ -20,7 +20,7 @@ use crate::node::power_cut::{self, Disks};
 use crate::node::{clock, disk, mounts, sbd};
 use crate::plan::{BARE, Plan, VIP};
 use crate::postgresql::Postgresql;
-use crate::profile::Profile;
+use crate::profile::{Profile, Shared};
 use crate::wait::{self, Seen};
 use crate::{cgroup, package, paths, plan, run, switch};
 
@@ -40,6 +40,7 @@ pub(crate) const STATEFUL: &str = "ocf:pacemaker:Stateful";
 const CACHED: [&str; 3] = [PCS_EXAMPLE, "paf", "shell-agent"];
 /// The definition of the second database cluster.
 const NEIGHBOUR: &str = "neighbour";
+const SHARED: &str = "shared";
 /// The definition that replaces the fence devices.
 const SBD: &str = "sbd";
 
@@ -75,6 +76,10 @@ impl Wish {
     }
 }
 
+/// Nothing runs from the directories that anybody may write to.
+const HARDEN: &str = "chmod 700 /root; for d in /tmp /var/tmp /dev/shm; do
+    mountpoint -q $d || mount --bind $d $d; mount -o remount,bind,noexec,nosuid,nodev $d; done";
+
 /// Builds a lab from nothing, up to the moment when the example has been run. What was there before is removed.
 pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     let plan = prepare(wish)?;
@@ -90,6 +95,10 @@ pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     run_example(&plan)?;
     if plan.profile.has_neighbour() {
         add_neighbour(&plan)?;
+    }
+    if plan.profile.shared == Shared::Yes {
+        plan.cluster_nodes().try_for_each(|node| check_on(&node.name, &["sh", "-ec", HARDEN]).map(drop))?;
+        run_definition(&plan, SHARED, &[])?;
     }
     if plan.sbd {
         run_definition(&plan, SBD, &[])?;
@@ -213,7 +222,7 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
         if let Some(example) = &example {
             disk::write(&home.join(format!("{}.sh", plan.example)), example)?;
         }
-        for name in [NEIGHBOUR, SBD] {
+        for name in [NEIGHBOUR, SBD, SHARED] {
             disk::write(&home.join(format!("{name}.sh")), definition(name)?)?;
         }
     }

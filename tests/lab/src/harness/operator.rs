@@ -77,6 +77,13 @@ impl Lab {
     }
 }
 
+/// How a line begins whose command alone finds this program in place of the installed one. pgbaton looks in the
+/// system's directories first, whatever `PATH` says.
+pub(crate) fn with_tool(path: &str) -> String {
+    let script = r#"mount -t tmpfs none /usr/local/sbin && cp "$0" /usr/local/sbin && exec "$@""#;
+    format!("unshare --mount sh -c '{script}' {path}")
+}
+
 /// The text has all these phrases, however its lines are broken and its columns padded.
 pub(crate) fn assert_says(text: &str, phrases: &[&str]) -> Result<()> {
     let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");

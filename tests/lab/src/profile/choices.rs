@@ -26,6 +26,7 @@ pub(crate) struct Profile {
     pub cascade: Cascade,
     pub constraint: Constraint,
     pub neighbour: Neighbour,
+    pub shared: Shared,
     pub sync: SyncMode,
     pub sync_standbys: SyncStandbys,
     pub sync_method: SyncMethod,
@@ -183,6 +184,15 @@ pub(crate) enum Constraint {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Neighbour {
+    #[default]
+    No,
+    Yes,
+}
+
+/// Whether the cluster has other resources, some of them tied to the primary, and hardened machines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Shared {
     #[default]
     No,
     Yes,

@@ -17,7 +17,9 @@ mod settings;
 mod sync;
 mod text;
 
-pub(crate) use choices::{Cascade, Commits, Constraint, Follow, Guard, Layout, Nodes, Profile, Rejoin, Role, Setup};
+pub(crate) use choices::{
+    Cascade, Commits, Constraint, Follow, Guard, Layout, Nodes, Profile, Rejoin, Role, Setup, Shared,
+};
 pub(crate) use repository::{ARCHIVE, LAGS, ONLY_SECOND, Repository, SECOND};
 pub(crate) use settings::{MONITOR_ROLE, PASSWORD, PASSWORD_IN_FILE};
 pub(crate) use sync::{QUICK_RETRY, SyncMethod, SyncMode, SyncStandbys};

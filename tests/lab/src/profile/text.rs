@@ -8,11 +8,12 @@ use clap::ValueEnum;
 use super::Profile;
 
 /// Well-known ones.
-const NAMED: [(&str, &str); 6] = [
+const NAMED: [(&str, &str); 7] = [
     ("plain", ""),
     ("defaults", "setup=by-hand,slots=off"),
     ("debian", "layout=debian,guard=hints"),
     ("careful", "commits=any,rejoin=clone,wal=much,sync=off"),
+    ("shared", "shared=yes"),
     ("two-nodes", "nodes=two"),
     ("second-site", "delay=last,constraint=rule,archive=primary"),
 ];
@@ -57,6 +58,7 @@ choices!(
     cascade,
     constraint,
     neighbour,
+    shared,
     sync,
     sync_standbys,
     sync_method

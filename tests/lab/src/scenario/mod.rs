@@ -58,6 +58,7 @@ mod scheduled;
 mod scores_erased;
 mod setup;
 mod shard;
+mod shared_cluster;
 mod shared_hba;
 mod sigkill_of_a_standbys_processes;
 mod sigkill_of_the_attribute_daemon;
@@ -193,6 +194,10 @@ const fn before_upgrade(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenar
 
 const fn on_bare_machines(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { bare: true, ..scenario(name, tell) }
+}
+
+const fn in_shared_cluster(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { prepare: Some(shared_cluster::prepare), spoils: true, ..scenario(name, tell) }
 }
 
 const fn under_sbd(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
@@ -718,6 +723,10 @@ pub(crate) const ALL: &[Scenario] = &[
     with_quorum_device("lasting_fault_of_two_and_a_device", gone_for_good::drawn::round),
     with_systemd("lasting_fault_of_three", gone_for_good::drawn::round),
     scenario("optional_fault", optional_faults::round),
+    in_shared_cluster("commands_in_a_shared_cluster", shared_cluster::commands),
+    in_shared_cluster("unasked_move_in_a_shared_cluster", shared_cluster::unasked_move),
+    in_shared_cluster("switchover_beside_a_banned_node", shared_cluster::beside_a_banned_node),
+    in_shared_cluster("looking_without_root", shared_cluster::looking_without_root),
     on_bare_machines("ipv6_address", ipv6_address::from_creation_to_a_switchover),
     on_these_machines("two_nodes_from_creation_to_three", two_nodes::without_a_device, fencing::create::THREE),
     on_these_machines(
