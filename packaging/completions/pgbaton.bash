@@ -282,7 +282,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__create)
-            opts="-y -r -h --fence --sbd --watchdog --watchdog-timeout --qdevice --sync --other-site --empty-unlogged --cluster --tool --link --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --fence --sbd --watchdog --watchdog-timeout --qdevice --token --sync --other-site --empty-unlogged --cluster --tool --link --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -305,6 +305,10 @@ _pgbaton() {
                     return 0
                     ;;
                 --qdevice)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --token)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

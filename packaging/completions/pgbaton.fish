@@ -371,6 +371,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog-timeout -d 'Its seconds, for slow storage [default: 5, or 35 with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which breaks a tie' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l token -d 'Corosync\'s token timeout [default: 1000; virtual machines 3000, clouds 30000]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits: off, on or strict [default: on; keeps strict]' -r -f -a "off\t''
 on\t''
 strict\t''"
