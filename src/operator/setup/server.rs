@@ -255,9 +255,14 @@ impl Server {
     ) -> Result<(), Error> {
         let before = installation::read(&self.instance, path).map_err(refused)?;
         let after = new(&before);
-        let is_private = path.ends_with(".pgpass") || path.ends_with("environment") || path.ends_with("server.key");
+        // Any variable may be a secret, such as a key of the archive. Debian's own file has only comments.
+        let is_environment = path.ends_with("environment");
+        let has_variables =
+            after.split(|&byte| byte == b'\n').any(|line| !matches!(line.trim_ascii(), [] | [b'#', ..]));
+        let is_private = path.ends_with(".pgpass") || path.ends_with("server.key") || (is_environment && has_variables);
         let most = match path {
             _ if is_private => 0o600,
+            _ if is_environment => 0o644,
             // Debian's `psql` reads it, whoever runs that.
             _ if path == self.paths.config && !has_secrets(&after) => 0o644,
             _ => 0o640,
