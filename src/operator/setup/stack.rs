@@ -87,8 +87,11 @@ fn wait_until_online(runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {
 /// pcs has no other way to tell that than these words.
 fn rejects_token(node: &NodeName) -> bool {
     let ask = Program::in_path("pcs").args(["--request-timeout=5", "status", "pcsd", node.as_str()]);
-    let is_known = read_text(KNOWN_HOSTS).is_ok_and(|hosts| hosts.contains(&format!("\"{node}\"")));
-    is_known && ask.output(soon()).is_ok_and(|said| said.stdout.contains("Unable to authenticate"))
+    has_token(node) && ask.output(soon()).is_ok_and(|said| said.stdout.contains("Unable to authenticate"))
+}
+
+fn has_token(node: &NodeName) -> bool {
+    read_text(KNOWN_HOSTS).is_ok_and(|hosts| hosts.contains(&format!("\"{node}\"")))
 }
 
 fn names(nodes: &[NodeName]) -> impl Iterator<Item = &str> {
@@ -225,8 +228,12 @@ impl Stack {
         }
         // pcs passes over a node that it does not know, but not over a new machine of that name, which rejects its token.
         for node in down.iter().filter(|node| rejects_token(node)) {
-            runner
-                .run(&format!("have pcs forget its login to {node}"), Call::of("pcs host deauth").arg(node.as_str()))?;
+            let deauth = Call::of("pcs host deauth").arg(node.as_str());
+            let forgotten = runner.run(&format!("have pcs forget its login to {node}"), deauth);
+            // pcs also tells that node, and fails for that after it has told the others.
+            if has_token(node) {
+                forgotten?;
+            }
         }
         // pcs cannot ask a node that is down about quorum, which the caller has checked.
         let force = ["--skip-offline", "--force"].into_iter().filter(|_| !down.is_empty());
