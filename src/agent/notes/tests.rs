@@ -60,7 +60,7 @@ const FORGOTTEN: [(Event, &str); 16] = [
     (
         Event::SteppedDown,
         "awaits_address_ms deep_interval_ms flush_progress handover_to missing promoted_at_ms published_timeline \
-         roster scores",
+         roster scores unentered",
     ),
     (Event::StopForRestart, "deferred_start start_planned"),
     (

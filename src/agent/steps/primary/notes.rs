@@ -292,12 +292,23 @@ pub struct HistoryNotes {
     /// Since when the entry of this primary lacks the time until its address has started.
     #[serde(rename = "awaits_address_ms")]
     pub(super) awaits_address_since: Option<Timer>,
+    pub(super) unentered: Option<Unentered>,
+}
+
+/// A promotion whose record was written without its entry.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Unentered {
+    pub(super) at_ms: u64,
+    /// The record that this promotion has replaced.
+    pub(super) before: Option<String>,
 }
 
 impl HistoryNotes {
     pub fn forget_on(&mut self, event: Event) {
         if event == Event::SteppedDown {
             (self.promoted_at_ms, self.handover_to, self.awaits_address_since) = (None, None, None);
+            self.unentered = None;
         }
         if event == Event::FinalStop {
             self.seen_promoted.clear();

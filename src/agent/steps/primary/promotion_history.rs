@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use super::notes::HistoryNotes;
+use super::notes::{HistoryNotes, Unentered};
 use crate::agent::context::Context;
 use crate::agent::timer::Timer;
 use crate::cluster::cib::Cib;
-use crate::cluster::{ClusterError, promotion_history, scheduler};
+use crate::cluster::{ClusterError, promotion_history, record, scheduler};
 use crate::ocf::Operation;
 use crate::policy::overview::definition::Definition;
 use crate::policy::succession::{PromotionFacts, entry, prolonged};
@@ -18,7 +18,7 @@ use crate::types::{NodeName, Promotion, Record, Succession, Timeline};
 /// The time limit for writing an attribute.
 const BRIEFLY: Duration = Duration::from_secs(1);
 
-/// An address that has not started by then is stopped for another reason.
+/// An address that has not started by then is stopped for another reason, and the history refuses an entry for good.
 const ADDRESS: Duration = Duration::from_secs(300);
 
 /// After an operation: notes the primaries that this instance has run beside, which tells a failover from a cold start.
@@ -61,9 +61,35 @@ fn tell(cx: &Context, successor: &NodeName, handover: Option<(Timeline, Duration
 /// Writes the record together with the entry for this node's promotion. Returns false if the record is still to be
 /// written, for which half of the time is left.
 pub fn enter_with_record(cx: &Context, record: &Record, before: Option<&Record>, deadline: Deadline) -> bool {
-    let Some(at) = cx.notes.load().history.promoted_at_ms.map(Duration::from_millis) else { return false };
-    let entered = enter(cx, at, record, before, deadline.at_most(deadline.remaining() / 2));
-    entered.map_err(|error| log::warn!("this promotion was not entered in the promotion history: {error}")).is_ok()
+    let Some(at_ms) = cx.notes.load().history.promoted_at_ms else { return false };
+    let entered = enter(cx, Duration::from_millis(at_ms), record, before, deadline.at_most(deadline.remaining() / 2));
+    if let Err(error) = &entered {
+        log::warn!("this promotion is not yet in the promotion history: {error}");
+        let unentered = Unentered { at_ms, before: before.map(Record::to_string) };
+        cx.notes.change(|notes| _ = notes.history.unentered.get_or_insert(unentered));
+    }
+    entered.is_ok()
+}
+
+/// For the later monitors. The first has little time for the history, and a busy machine may need more.
+pub fn enter_late(cx: &Context) {
+    let Some(Unentered { at_ms, before }) = cx.notes.load().history.unentered else { return };
+    let (at, before) = (Duration::from_millis(at_ms), before.and_then(|text| text.parse::<Record>().ok()));
+    let deadline = cx.deadline().at_most(cx.deadline().remaining() / 3);
+    let entered = record::read(cx.cluster(), deadline).and_then(|stored| match stored {
+        Some(Ok(record))
+            if Some(&record) != before.as_ref() && cx.node.name().is_ok_and(|own| own == record.primary) =>
+        {
+            enter(cx, at, &record, before.as_ref(), deadline).map(|()| true)
+        }
+        _ => Ok(false),
+    });
+    if let Err(error) = &entered {
+        log::warn!("this promotion is not yet in the promotion history: {error}");
+    }
+    if matches!(entered, Ok(true)) || now().saturating_sub(at) > ADDRESS {
+        cx.notes.change(|notes| notes.history.unentered = None);
+    }
 }
 
 fn enter(
