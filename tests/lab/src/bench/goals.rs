@@ -35,7 +35,8 @@ struct Check {
 pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let outage = |contender, measure: Measure| table.outages(contender, measure)?.median();
     let of_patroni = |ours, theirs| ratio(outage(Pgbaton, ours), outage(Patroni, theirs));
-    let by_best_route = |contender| table.best_route(contender, Switchover).filter(|it| it.hanging == 0)?.slowest_ms.median();
+    let by_best_route =
+        |contender| table.best_route(contender, Switchover).filter(|it| it.hanging == 0)?.slowest_ms.median();
     let fenced = |contender| table.parts(contender, NodeLoss)?.median();
     let grown = scale::COMMANDS.map(|command| (of_ratio(table, &scale::title(command)), 3.0, command));
     vec![
