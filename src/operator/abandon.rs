@@ -17,9 +17,9 @@ use crate::ocf::{Environment, Request};
 use crate::sys::{Deadline, Owner};
 use crate::types::Failure;
 
-/// Abandon an unfinished rewind or clone; destroys nothing
+/// Abandon an unfinished rewind or re-clone; no data is destroyed
 ///
-/// Run it as root or as the owner of the instance. See pgbaton-rejoin(7).
+/// Run the command as root or as the owner of the data directory. See pgbaton-rejoin(7).
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton abandon /var/lib/postgresql/17/main")]
 pub struct Arguments {

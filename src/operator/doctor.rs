@@ -15,14 +15,14 @@ use crate::policy::findings::views::{Report, is_check};
 use crate::survey::findings::for_doctor;
 use crate::types::{NodeName, excerpt, listed};
 
-/// Check PostgreSQL, Pacemaker, Corosync, fencing and systemd; changes nothing
+/// Check the setup of PostgreSQL, Pacemaker, Corosync, fencing and systemd
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton doctor --strict --ignore links")]
 pub struct Arguments {
     /// Exit with 1 on a warning, too
     #[arg(long)]
     strict: bool,
-    /// Leave out this check; pgbaton-doctor(7) lists them
+    /// Skip the check with this ID; pgbaton-troubleshooting(7) lists the IDs
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     ignore: Vec<String>,
 }

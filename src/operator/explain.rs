@@ -29,13 +29,13 @@ use crate::survey::findings;
 use crate::sys::Deadline;
 use crate::types::{NodeName, Score, listed, size};
 
-/// Tell who would be promoted if the primary were lost, or why nobody is
+/// Show which node a failover would promote, or why no node is promoted
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton explain srv3 --if-lost srv1")]
 pub struct Arguments {
-    /// Also give the election's full verdict on this node
+    /// Also explain in full why this node can or cannot be promoted
     node: Option<String>,
-    /// Suppose that this node is lost; may be repeated [default: the primary]
+    /// Assume that this node is lost; may be repeated [default: the primary]
     #[arg(long, value_name = "NODE")]
     if_lost: Vec<String>,
 }

@@ -31,16 +31,16 @@ pub struct Arguments {
     /// What to do
     #[arg(default_value = "show")]
     action: Action,
-    /// Lines for add and remove; for set a file, or - for stdin
+    /// The rules for add and remove; for set, a file name or - for stdin
     #[arg(value_name = "RULE")]
     words: Vec<String>,
-    /// Add before the other rules, not after them
+    /// Add the rules before the existing rules, not after them
     #[arg(long)]
     first: bool,
     /// Check a change and show it, but do not make it
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

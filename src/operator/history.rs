@@ -16,11 +16,11 @@ use crate::types::{Decision, KeptAside, Moment, NodeName, Promotion, Record, lis
 
 const TITLES: [&str; 8] = [">TL", "PRIMARY", "SINCE (UTC)", "FOR", "HOW", "FORK", "WITHOUT", "WHY"];
 
-/// Show the last promotions and overruled refusals: when, how, by whom and why
+/// Show recent failovers, switchovers and overruled checks: when, by whom and why
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton history --last 5")]
 pub struct Arguments {
-    /// Show only so many
+    /// Show only this many of the latest entries
     #[arg(long, value_name = "NUMBER")]
     last: Option<usize>,
 }

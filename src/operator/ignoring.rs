@@ -26,7 +26,7 @@ pub(super) fn option() -> Arg {
         .value_delimiter(',')
         .value_parser(overrulable)
         .display_order(800)
-        .help("Go on despite this finding; history records it")
+        .help("Go on despite the issue with this ID; pgbaton history records that")
 }
 
 fn overrulable(id: &str) -> Result<String, &'static str> {

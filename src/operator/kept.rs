@@ -27,7 +27,7 @@ use crate::types::{KeptAside, KeptVersion, LostCommits, NodeName, as_user, liste
 /// How long a removal may take.
 const REMOVAL: Duration = Duration::from_secs(3600);
 
-/// List, show or remove what rewinds, clones and upgrades have kept aside
+/// List, show or remove the WAL and data saved by rewinds, re-clones and upgrades
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton kept list")]
 pub struct Arguments {
@@ -37,21 +37,21 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// List the directories of all nodes (the default)
+    /// List the saved directories of all nodes (the default)
     #[command(after_help = "Example:\n  pgbaton kept list")]
     List,
-    /// Show what a directory on this node holds, and how to read it
+    /// Show what a saved directory on this node holds, and how to read it
     #[command(after_help = "Example:\n  pgbaton kept show 20261121T224002Z-7-4F-3000148")]
     Show {
-        /// Its path, or its name in the list [default: the newest]
+        /// The directory's path, or its name in pgbaton kept list [default: the newest]
         path: Option<PathBuf>,
     },
-    /// Remove a directory on this node for good
+    /// Delete a saved directory on this node for good
     #[command(after_help = "Example:\n  pgbaton kept remove 20261121T224002Z-7-4F-3000148")]
     Remove {
-        /// Its path, or its name in the list
+        /// The directory's path, or its name in pgbaton kept list
         path: PathBuf,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },

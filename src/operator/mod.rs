@@ -86,7 +86,7 @@ enum Caller {
         /// One of the actions that `pgbaton ocf methods` lists
         action: String,
     },
-    /// Rewind or clone an instance, as planned by the agent
+    /// Rewind or re-clone an instance, as planned by the agent
     #[command(hide = true)]
     Rejoin {
         /// The ticket number in the marker

@@ -11,19 +11,19 @@ use crate::types::parse_span;
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Options {
-    /// The resource, if there are several [env: PGBATON_RESOURCE]
+    /// The Pacemaker resource, if there are several [env: PGBATON_RESOURCE]
     #[arg(short, long, global = true)]
     pub resource: Option<String>,
-    /// Print one JSON object
+    /// Print the result as one JSON object
     #[arg(long, global = true)]
     pub json: bool,
     /// Use colours
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub color: Color,
-    /// How long one look at the cluster may take
+    /// How long to wait each time the state of the cluster is read
     #[arg(long, global = true, value_name = "SECONDS", value_parser = duration)]
     pub timeout: Option<Duration>,
-    /// Read a saved CIB instead of the cluster
+    /// Read a saved CIB instead of the live cluster
     #[arg(long, global = true, value_name = "FILE")]
     pub cib: Option<PathBuf>,
     /// Log each program and query to standard error [env: PGBATON_DEBUG]

@@ -24,14 +24,14 @@ use crate::types::Role;
 /// Longer than an action that was under way usually takes.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// Have Pacemaker leave the instances alone: no monitors, no failover
+/// Enter maintenance mode for PostgreSQL: no monitoring and no failover
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton pause --for 30min --reason 'storage firmware'")]
 pub struct PauseArguments {
-    /// End the pause by itself after this time [default: only by resume]
+    /// Resume automatically after this time [default: wait for pgbaton resume]
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     time: Option<Duration>,
-    /// Why; status shows it
+    /// The reason, which pgbaton status shows
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// Do not ask for confirmation
@@ -39,12 +39,12 @@ pub struct PauseArguments {
     yes: bool,
 }
 
-/// End a pause
+/// End a pause, so that Pacemaker manages PostgreSQL again
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton resume")]
 #[command(arg = ignoring::option())]
 pub struct ResumeArguments {
-    /// Resume even if Pacemaker will then recover or move something
+    /// Resume even if Pacemaker will then recover or move a resource
     #[arg(short, long)]
     yes: bool,
 }

@@ -37,22 +37,22 @@ const REPLY: Duration = Duration::from_secs(VALID_FOR);
 /// After how long an unchanged state is printed again. A clone from a backup tells no progress.
 const REMINDER: Duration = Duration::from_secs(10);
 
-/// Replace a standby's data by a new copy; the old data is kept aside
+/// Re-clone a standby from a new base backup; its old data directory is saved
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton reinit srv3")]
 pub struct Arguments {
-    /// The standby's node
+    /// The node of the standby to re-clone
     node: String,
-    /// Copy this standby instead of the primary
+    /// Take the base backup from this standby instead of the primary
     #[arg(long, value_name = "NODE")]
     from: Option<String>,
-    /// Delete the old data first, for lack of space or on a mount point
+    /// Delete the old data instead of saving it, for a full disk or a mount point
     #[arg(long, conflicts_with = "from")]
     discard: bool,
-    /// How long to follow the clone; it goes on after that
+    /// How long to wait; the re-clone continues after that time
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
     wait: Duration,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

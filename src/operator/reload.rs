@@ -12,17 +12,17 @@ use super::output::Tone;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{Role, Task};
 
-/// Have servers read their configuration files and certificates again
+/// Reload PostgreSQL's configuration files and certificates
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton reload")]
 pub(super) struct Arguments {
-    /// The nodes [default: all whose server runs]
+    /// The nodes to reload [default: all nodes on which PostgreSQL runs]
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Show which nodes would be asked, and change nothing
+    /// Show which nodes would be reloaded, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask, even if Pacemaker may restart other resources
+    /// Do not ask for confirmation, even if Pacemaker may restart other resources
     #[arg(short, long)]
     yes: bool,
 }

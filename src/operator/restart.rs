@@ -33,32 +33,32 @@ const REPORTED: Duration = Duration::from_secs(15);
 
 const WAIT: &str = "180s";
 
-/// Restart servers one by one, the primary by a switchover if that loses nothing
+/// Rolling restart of PostgreSQL, with a switchover if that loses no data
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton restart --pending")]
 #[command(arg = ignoring::option())]
 pub struct Arguments {
-    /// The nodes [default: all whose server runs]
+    /// The nodes to restart [default: all nodes on which PostgreSQL runs]
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Only those on which a setting waits for a restart
+    /// Restart only the servers on which a changed setting needs a restart
     #[arg(long)]
     pending: bool,
     /// Restart the primary where it is, without a switchover
     #[arg(long)]
     in_place: bool,
-    /// Show the order, and change nothing
+    /// Show the order of the restarts, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// How long each node may take
+    /// How long the restart of each node may take
     #[arg(long, value_name = "TIME", default_value = WAIT, value_parser = duration)]
     wait: Duration,
-    /// Do not hold the clients of PgBouncer
+    /// Do not pause PgBouncer
     #[arg(long)]
     no_pause: bool,
     #[command(flatten)]
     when: When,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

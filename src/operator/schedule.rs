@@ -26,10 +26,10 @@ use crate::types::{Moment, NodeName, span};
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
 pub(super) struct When {
-    /// Do it later: '2027-01-10 02:00', 'tomorrow 02:00' or 30min
+    /// Schedule this for later: '2027-01-10 02:00', 'tomorrow 02:00' or 30min
     #[arg(long, value_name = "TIME", value_parser = time::later)]
     pub(super) at: Option<Moment>,
-    /// Cancel all that were scheduled, or the one --at that time
+    /// Cancel all scheduled runs of this command, or only the run named by --at
     #[arg(long)]
     pub(super) cancel: bool,
 }

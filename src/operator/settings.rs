@@ -32,7 +32,7 @@ pub struct Arguments {
     /// Check a change and show it, but do not make it
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

@@ -30,18 +30,18 @@ use price::Price;
 /// How long a start, a stop or a promotion that is under way is waited for.
 const SETTLING: Duration = Duration::from_secs(30);
 
-/// Give up data that is gone for good, so that a node is promoted
+/// Accept the loss of commits that are gone for good, so that a node is promoted
 ///
-/// For a cluster without a primary, whose election refuses all nodes. See pgbaton-election(7).
+/// Use this when there is no primary and pgbaton refuses every node. See pgbaton-bad-night(7).
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  pgbaton accept-loss --dry-run\n  pgbaton accept-loss --reason 'srv1 has burnt'")]
 pub(super) struct Arguments {
-    /// The node whose data is kept [default: the one with the most WAL]
+    /// The node whose data is kept [default: the node with the most WAL]
     node: Option<String>,
     /// Show what would be lost, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Why; history shows it
+    /// The reason, which pgbaton history shows
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// How long to wait until clients can write

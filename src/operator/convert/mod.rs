@@ -25,10 +25,10 @@ use crate::types::{Score, SyncMode, excerpt, for_shell, is_true, joined};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton convert pgsqld > convert.sh")]
 pub struct Arguments {
-    /// The resource, if there are several
+    /// The resource to convert, if there are several
     #[arg(value_name = "RESOURCE")]
     name: Option<String>,
-    /// Synchronous commits: off, on or strict [default: on, unless set by hand]
+    /// Synchronous replication: off, on or strict [default: on, unless set by hand]
     #[arg(long, value_name = "MODE", hide_possible_values = true, value_parser = ["off", "on", "strict"])]
     sync: Option<String>,
 }

@@ -17,19 +17,19 @@ use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::Presence;
 use crate::sys::Deadline;
 
-/// Put a drained node back into service, and wait until it could take over
+/// Put a drained node back into service, and wait until it is ready for a failover
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node return srv2")]
 pub(in crate::operator) struct Arguments {
-    /// The node; it may be this one
+    /// The drained node, which may be the local node
     node: String,
-    /// How long it may take to join the cluster and to catch up
+    /// How long the node may take to join the cluster and catch up
     #[arg(long, value_name = "TIME", default_value = "15min", value_parser = duration)]
     wait: Duration,
     /// Check, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

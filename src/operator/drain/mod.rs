@@ -34,29 +34,29 @@ use crate::survey::doctor;
 use crate::sys::now;
 use crate::types::{NodeName, span};
 
-/// Take a node out of service: move the primary away, let queries end, and stop it
+/// Take a node out of service: move the primary away, let queries end, stop PostgreSQL
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node drain srv2 --reason 'kernel update'")]
 #[command(arg = ignoring::option())]
 pub(super) struct Arguments {
-    /// The node; it may be this one
+    /// The node to drain, which may be the local node
     node: String,
-    /// Why; status shows it
+    /// The reason, which pgbaton status shows
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// How long its running queries may go on
+    /// How long running queries on the node may continue
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     grace: Duration,
-    /// How long the switchover may take, and then the stop
+    /// How long to wait for the switchover, and then for the stop
     #[arg(long, value_name = "TIME", default_value = "180s", value_parser = duration)]
     wait: Duration,
-    /// Do not hold the clients of PgBouncer
+    /// Do not pause PgBouncer
     #[arg(long)]
     no_pause: bool,
     /// Check, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

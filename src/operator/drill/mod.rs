@@ -30,14 +30,14 @@ use watch::{Mark, Times};
 const SWITCHOVER: Duration = Duration::from_secs(120);
 const MISWIRED: &str = "a device that is wired wrongly resets another machine, which may be the primary's or this one";
 
-/// Prove that fencing resets a node and no other, and that the node returns
+/// Test fencing: fence one node, and check that it alone is reset and that it returns
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton drill srv2")]
 #[command(arg = ignoring::option())]
 pub(super) struct Arguments {
-    /// The node to fence; not this one
+    /// The node to fence, which must not be the local node
     node: String,
-    /// Fence the primary's node as it is, without a switchover
+    /// Test a failover: fence the primary's node without a switchover first
     #[arg(long)]
     failover: bool,
     /// How long to wait for the node's return
@@ -46,7 +46,7 @@ pub(super) struct Arguments {
     /// Check, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

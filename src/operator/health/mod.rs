@@ -18,26 +18,26 @@ use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, in_time};
 use crate::types::{Role, parse_size};
 
-/// Tell a load balancer or a script whether this node's server should get clients
+/// Health check of the local server, for a load balancer or a script
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton health standby --max-lag 16MB")]
 pub struct Arguments {
-    /// The role that is wanted
+    /// The role that the server must have
     #[arg(default_value = "any", conflicts_with = "http")]
     role: WantedRole,
-    /// Fail a standby that is further behind in replay, or does not stream
+    /// Fail a standby that has more replay lag than this, or is not streaming
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     max_lag: Option<u64>,
-    /// Fail without quorum; this asks Pacemaker
+    /// Also fail if this node has no quorum, according to Pacemaker
     #[arg(long)]
     quorum: bool,
-    /// Also accept a primary that the cluster has not promoted
+    /// Also accept a primary that Pacemaker has not promoted
     #[arg(long)]
     unmanaged: bool,
-    /// Answer one HTTP request from stdin; its path says what is wanted
+    /// Answer one HTTP request from stdin; the URL path selects the check
     #[arg(long, conflicts_with = "agent")]
     http: bool,
-    /// Answer in the words of HAProxy's agent-check
+    /// Answer in the protocol of HAProxy's agent-check
     #[arg(long)]
     agent: bool,
     /// The directory of the server's socket

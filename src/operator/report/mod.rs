@@ -23,9 +23,11 @@ use parts::{Report, ServerLog};
 
 const HOUR: u64 = 3600;
 
-/// Write one archive for a colleague or a bug report; changes nothing
+/// Collect logs and diagnostics in one tar file, for a colleague or a bug report
 ///
-/// It has this node's view and logs, without passwords, rows or queries. See pgbaton-bugs(7).
+/// The report has this node's view of the cluster and its logs, without passwords, rows or queries.
+///
+/// The command changes nothing in the cluster. See pgbaton-troubleshooting(7).
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  pgbaton report\n  pgbaton report --since '2027-01-10 02:30' --until '2027-01-10 03:30'"
@@ -34,10 +36,10 @@ pub(super) struct Arguments {
     /// Start of the logs: a time, or a span like 2h [default: 6h before the end]
     #[arg(long, value_name = "TIME", value_parser = earlier)]
     since: Option<Moment>,
-    /// Where they end [default: now]
+    /// End of the logs [default: now]
     #[arg(long, value_name = "TIME", value_parser = earlier)]
     until: Option<Moment>,
-    /// The archive [default: pgbaton-report-NODE-TIME.tar.gz]
+    /// The file to write [default: pgbaton-report-NODE-TIME.tar.gz]
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
     /// Include all of PostgreSQL's log, which may quote rows and queries
@@ -46,7 +48,7 @@ pub(super) struct Arguments {
     /// Leave out PostgreSQL's log altogether
     #[arg(long)]
     no_server_log: bool,
-    /// Print all parts as text, and write no archive
+    /// Print the whole report as text, instead of writing a file
     #[arg(long, conflicts_with_all = ["output", "json"])]
     print: bool,
 }

@@ -6,7 +6,7 @@ use clap::builder::NonEmptyStringValueParser;
 
 use crate::operator::options::duration;
 
-/// Take the whole cluster back to a point in time, from a backup
+/// Restore the whole cluster from a backup: point-in-time recovery (PITR)
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "pgbaton restore [OPTIONS] <--time <TIME>|--latest|--lsn <LSN>|--name <NAME>>\n       \
                       pgbaton restore [OPTIONS] <--accept|--cancel>")]
@@ -14,20 +14,20 @@ use crate::operator::options::duration;
 pub struct Arguments {
     #[command(flatten)]
     pub(super) step: Step,
-    /// What restores the backup into %p, instead of clone_command
+    /// Shell command that restores the backup into %p, instead of clone_command
     #[allow(clippy::doc_markdown)]
     #[arg(long, conflicts_with_all = ["accept", "cancel"])]
     pub(super) command: Option<String>,
-    /// Recover along this timeline instead of the cluster's last
+    /// Recover along this timeline instead of the cluster's latest timeline
     #[arg(long, value_name = "ID", conflicts_with_all = ["accept", "cancel"])]
     pub(super) timeline: Option<std::num::NonZeroU32>,
     /// How long Pacemaker may take to stop or start the servers
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
     pub(super) wait: Duration,
-    /// Check, and outline the steps as ordinary commands
+    /// Check, and show the steps as ordinary shell commands
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     pub(super) yes: bool,
 }
@@ -38,13 +38,13 @@ pub(super) struct Step {
     /// Stop the cluster, and recover to this time for inspection
     #[arg(long, value_name = "TIME", value_parser = NonEmptyStringValueParser::new())]
     pub(super) time: Option<String>,
-    /// The same, to the end of the archive
+    /// Like --time, but recover to the end of the WAL archive
     #[arg(long)]
     pub(super) latest: bool,
-    /// The same, to this WAL position
+    /// Like --time, but recover to this WAL position
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     pub(super) lsn: Option<String>,
-    /// The same, to this restore point
+    /// Like --time, but recover to this named restore point
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     pub(super) name: Option<String>,
     /// Start the cluster with the restored data

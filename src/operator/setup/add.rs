@@ -39,10 +39,10 @@ pub(super) struct Arguments {
     tool: Choice,
     #[command(flatten)]
     links: Links,
-    /// Its zone, if the resource has sync_zone
+    /// The new node's zone, if the resource has the parameter sync_zone
     #[arg(long)]
     zone: Option<String>,
-    /// How long to wait for it to catch up
+    /// How long to wait for the new standby to catch up
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
     wait: Duration,
     #[command(flatten)]

@@ -36,7 +36,7 @@ use crate::types::{Conninfo, NodeName, SyncMode, listed};
 
 const NEXT: &str = "Next: pgbaton hba add to admit them, and on every node: pgbaton doctor";
 
-/// Make a cluster of prepared nodes; run it on the first, which becomes the primary
+/// Create a cluster from prepared nodes; run this on the first node, the primary
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  pgbaton create srv1 srv2 srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1\n  \
@@ -50,16 +50,16 @@ pub struct Arguments {
     fence: Fence,
     #[command(flatten)]
     foundations: Box<Foundations>,
-    /// Synchronous commits: off, on or strict [default: on; keeps strict]
+    /// Synchronous replication: off, on or strict [default: on; keeps strict]
     #[arg(long, value_name = "MODE", hide_possible_values = true)]
     sync: Option<Mode>,
-    /// Make this one of two sites; the other has this address
+    /// Make this cluster one of two sites; IP is the other site's virtual IP
     #[arg(long, value_name = "IP")]
     other_site: Option<IpAddr>,
     /// Accept that unlogged tables lose their rows; sets unlogged=discard
     #[arg(long)]
     empty_unlogged: bool,
-    /// A new cluster's name [default: pgcluster, or pg-NODE with --qdevice]
+    /// Name of a new cluster [default: pgcluster, or pg-NODE with --qdevice]
     #[arg(long, value_name = "NAME", value_parser = plain_name)]
     cluster: Option<NodeName>,
     #[command(flatten)]

@@ -15,13 +15,13 @@ use crate::types::Transfer;
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
 pub(super) struct Fetching {
-    /// Copy at most so much per second, such as 50MB
+    /// Limit the base backup to this size per second, such as 50MB
     #[arg(long, value_name = "SIZE", value_parser = rate, requires = "from")]
     clone_max_rate: Option<Rate>,
-    /// Have the primary compress the copy: gzip, lz4, zstd or zstd:3
+    /// Compress the base backup in transit: gzip, lz4, zstd or zstd:3
     #[arg(long, value_name = "METHOD", value_parser = compression, requires = "from")]
     clone_compression: Option<Compression>,
-    /// Instead of a copy: what restores a base backup into %p
+    /// Shell command that restores a base backup into %p
     #[arg(long, value_name = "COMMAND", requires = "from", conflicts_with_all = ["clone_max_rate", "clone_compression"])]
     clone_command: Option<String>,
 }

@@ -23,7 +23,7 @@ pub(super) const ODD: &str =
 pub(super) struct Foundations {
     #[command(flatten)]
     sbd: sbd::Wish,
-    /// A further machine with corosync-qnetd, which breaks a tie
+    /// Quorum device: a further machine with corosync-qnetd, to break a tie
     #[arg(long, value_name = "HOST", value_parser = plain_name)]
     qdevice: Option<NodeName>,
     /// Corosync's token timeout [default: 1000; in VMs 3000, clouds 30000]

@@ -10,7 +10,7 @@ use crate::types::NodeName;
 // clap would show a doc comment as the command's description.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct Links {
-    /// A new node's address on a further Corosync link; %n is its name
+    /// A new node's address on an extra Corosync link; %n is the node's name
     #[arg(long = "link", value_name = "HOST", value_parser = pattern)]
     patterns: Vec<String>,
 }

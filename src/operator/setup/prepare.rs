@@ -28,22 +28,22 @@ use crate::types::NodeName;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  pgbaton node prepare --address 192.0.2.100\n  pgbaton node prepare --from srv1")]
 pub(super) struct Arguments {
-    /// On the first node: the free address that will follow the primary
+    /// On the first node: the virtual IP, which must be unused
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
-    /// Instead of --address: clients name all nodes, as in a cloud
+    /// Use no virtual IP: clients list all nodes, as in a cloud
     #[arg(long, conflicts_with_all = ["address", "from"])]
     no_address: bool,
-    /// On the others: the primary to copy, or that a standby follows
+    /// On the other nodes: the primary to replicate from
     #[arg(long, value_name = "HOST", conflicts_with_all = ["pgdata", "network"])]
     from: Option<NodeName>,
-    /// That primary's port
+    /// The port of that primary
     #[arg(long, default_value = "5432", requires = "from")]
     port: u16,
-    /// Put the copy's WAL into this directory
+    /// Put the new standby's WAL into this directory
     #[arg(long, value_name = "DIR", value_parser = absolute, requires = "from")]
     waldir: Option<PathBuf>,
-    /// Admit replication from here; repeatable [default: own networks]
+    /// Networks that may replicate; repeatable [default: this node's]
     #[arg(long, value_name = "CIDR", value_parser = network)]
     network: Vec<String>,
     /// The replication role

@@ -23,17 +23,17 @@ use crate::policy::setup::membership::{permit_last_node, permit_removal};
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, SlotName, listed};
 
-/// Remove nodes, alive or dead; their data directories stay
+/// Remove running or dead nodes from the cluster; their data directories stay
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node remove srv4 srv5")]
 #[command(arg = ignoring::option())]
 pub(super) struct Arguments {
-    /// The nodes; not this one, and not the primary's
+    /// The nodes to remove, other than the local node and the primary's node
     #[arg(value_name = "NODE", required = true)]
     nodes: Vec<NodeName>,
     #[command(flatten)]
     tool: Choice,
-    /// How long to wait for their instances to stop
+    /// How long to wait for PostgreSQL to stop on those nodes
     #[arg(long, value_name = "TIME", default_value = "5min", value_parser = duration)]
     wait: Duration,
     #[command(flatten)]

@@ -192,7 +192,7 @@ pub(super) struct Consent {
     /// Check, and print the commands instead of running them
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
 }

@@ -34,7 +34,7 @@ pub(super) struct Wish {
     /// The watchdog of every node [default: /dev/watchdog]
     #[arg(long, value_name = "DEVICE", value_parser = watchdog, requires = "sbd")]
     watchdog: Option<String>,
-    /// Its seconds, for slow storage [default: 5, or 35 with --qdevice]
+    /// Timeout in seconds, for slow storage [default: 5; 35 with --qdevice]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(5..=120), requires = "sbd")]
     pub(super) watchdog_timeout: Option<u64>,
 }

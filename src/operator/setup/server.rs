@@ -40,10 +40,10 @@ fn session(major: u32) -> Conninfo {
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
 pub(super) struct Location {
-    /// The data directory, if there are several or no package knows it
+    /// The data directory, if there are several or it is not found
     #[arg(long, value_name = "DIR", value_parser = absolute)]
     pgdata: Option<PathBuf>,
-    /// PostgreSQL's programs [default: those of the packages]
+    /// Directory of PostgreSQL's programs [default: from the package]
     #[arg(long, value_name = "DIR", value_parser = absolute)]
     bindir: Option<PathBuf>,
 }

@@ -27,7 +27,7 @@ pub(super) enum Tool {
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
 pub(super) struct Choice {
-    /// By default pcs, if it is installed
+    /// The default is pcs, if it is installed
     #[arg(long)]
     tool: Option<Tool>,
 }

@@ -26,16 +26,16 @@ const READS_ADDRESSES: u32 = 15;
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
 pub(super) struct Files {
-    /// This node's certificate, for its name and the virtual address
+    /// This node's certificate, valid for its name and the virtual IP
     #[arg(long, value_name = "FILE", requires_all = ["tls_key", "tls_ca"])]
     tls_cert: Option<PathBuf>,
-    /// Its key, without a passphrase
+    /// The certificate's private key, without a passphrase
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
-    /// The authority by which the nodes verify each other
+    /// The CA certificate with which the nodes verify each other
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_ca: Option<PathBuf>,
-    /// Make no certificate, and demand neither TLS nor channel binding
+    /// Make no certificate; require neither TLS nor channel binding
     #[arg(long, conflicts_with = "tls_cert")]
     pub(super) plain_text: bool,
 }

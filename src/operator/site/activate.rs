@@ -32,30 +32,30 @@ const WHILE_PROMOTING: Duration = Duration::from_millis(700);
 /// Each skipped timeline ID costs a file, so a mistyped `--above` is refused.
 const MOST_SKIPPED: u32 = 1000;
 
-/// Make this the site that takes writes
+/// Make this site the active site, which takes the writes
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton site activate --via 'ssh root@a1'")]
 #[command(arg = ignoring::option())]
 pub(super) struct Arguments {
-    /// Release the other site first, through this command for a shell there
+    /// First release the other site, through this remote shell command
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["token", "other_site_is_lost", "above"])]
     via: Option<String>,
-    /// What `pgbaton site release` has printed at the other site
+    /// The token that `pgbaton site release` printed at the other site
     #[arg(long)]
     token: Option<Token>,
-    /// The other site is down, and stays so; give up what it has not sent
+    /// The other site is down and stays down; accept losing its unsent commits
     #[arg(long)]
     other_site_is_lost: bool,
     /// At the active site: promote again, above this timeline of the other site
     #[arg(long, value_name = "TIMELINE", conflicts_with_all = ["token", "other_site_is_lost"])]
     above: Option<u32>,
-    /// Why; history shows it
+    /// The reason, which pgbaton history shows
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// Check, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Revoke the ticket again if nobody is promoted by then
+    /// Revoke the site ticket if no node is promoted in time
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "120s")]
     wait: Duration,
     /// Do not ask for confirmation

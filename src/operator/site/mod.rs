@@ -13,7 +13,7 @@ use crate::operator::invocation::Invocation;
 use crate::operator::one_at_a_time;
 use crate::operator::one_at_a_time::Repeated;
 
-/// Move the writes between two sites
+/// Switch over or fail over between two sites, for disaster recovery
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton site activate --via 'ssh root@a1'")]
 pub struct Arguments {

@@ -24,15 +24,15 @@ use crate::policy::site::facts::{NEAR, Other, is_near};
 use crate::policy::site::report::feeds_other_site;
 use crate::types::{Ballot, NodeName, Record, Role, SystemId, size};
 
-/// Stop taking writes at this site, and print the token for the other
+/// Stop taking writes at this site, and print the token that activates the other site
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton site release")]
 #[command(arg = ignoring::option())]
 pub(super) struct Arguments {
-    /// Follow the other site although both have promoted; keep local commits aside
+    /// After a split brain: follow the other site; lost commits are saved as WAL
     #[arg(long)]
     discard: bool,
-    /// Release even if the other site does not answer, or is behind
+    /// Release this site even if the other site does not answer or lags behind
     #[arg(long)]
     force: bool,
     /// Refuse unless the database has this system identifier
@@ -41,7 +41,7 @@ pub(super) struct Arguments {
     /// Check, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// How long to wait for the demotion
+    /// How long to wait for the primary to be demoted
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "120s")]
     wait: Duration,
     /// Do not ask for confirmation

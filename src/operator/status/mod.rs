@@ -17,11 +17,11 @@ use crate::sys::now;
 use crate::types::{Moment, span};
 use report::{Report, look};
 
-/// Show all instances, and what needs attention
+/// Show the primary, the standbys, their replication lag, and any problems
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton status --watch")]
 pub struct Arguments {
-    /// Also show versions, parameters and what is on record
+    /// Also show versions, parameters and pgbaton's records in the CIB
     #[arg(short, long)]
     verbose: bool,
     /// Print only the primary's name; exit 1 unless there is exactly one
@@ -30,7 +30,7 @@ pub struct Arguments {
     /// Print one line, and exit as a Nagios plugin does
     #[arg(long, conflicts_with_all = ["verbose", "json"])]
     nagios: bool,
-    /// Show it again and again, until Ctrl-C [default: every 2s]
+    /// Refresh the display until Ctrl-C [default: every 2s]
     #[arg(short, long, value_name = "TIME", num_args = 0..=1, default_missing_value = "2s", value_parser = duration)]
     #[arg(conflicts_with_all = ["primary", "nagios"])]
     watch: Option<Duration>,

@@ -35,22 +35,22 @@ const WAIT: &str = "120s";
 #[command(after_help = "Example:\n  pgbaton switchover --to srv2 --reason 'kernel update'")]
 #[command(arg = ignoring::option())]
 pub struct Arguments {
-    /// The new primary [default: the best standby]
+    /// The node to promote [default: the best standby]
     #[arg(long, value_name = "NODE", conflicts_with = "cancel")]
     to: Option<String>,
     /// Check and plan, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Why; history shows it
+    /// The reason, which pgbaton history shows
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// How long to follow the switchover
+    /// How long to wait for the switchover to finish
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = WAIT)]
     wait: Duration,
-    /// When the constraint ends if this command is killed [default: 10min]
+    /// When the location constraint of a killed command expires [default: 10min]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     lifetime: Option<Duration>,
-    /// Do not hold the clients of PgBouncer
+    /// Do not pause PgBouncer
     #[arg(long)]
     no_pause: bool,
     #[command(flatten)]
