@@ -12,17 +12,17 @@ use crate::types::for_xml;
 pub const SUMMARY: &str = "PostgreSQL primary and standbys, elected by WAL position";
 
 /// The agent in a few sentences, with literal text between backticks.
-pub const DESCRIPTION: &str = "Manages PostgreSQL streaming replication as a promotable clone. No instance takes \
-    writes at its start. Before Pacemaker promotes one, the nodes compare their WAL positions: a node that lacks WAL \
-    which another node has is not promoted. Quorum, fencing, membership and the virtual IP address remain with \
-    Pacemaker and Corosync. Every instance needs `recovery_target_timeline=latest`, `hot_standby=on`, and a \
-    `primary_conninfo` whose `application_name` is the name of its node. The parameters shared with \
-    `ocf:heartbeat:pgsqlms` have the same meanings and, except for `pghost`, the same defaults.";
+pub const DESCRIPTION: &str = "Manages PostgreSQL streaming replication as a promotable clone, with automatic \
+    failover. No server takes writes when it starts. Before Pacemaker promotes a standby, the nodes compare their WAL \
+    positions: a node that lacks WAL which another node has is not promoted. Quorum, fencing, membership and the \
+    virtual IP remain with Pacemaker and Corosync. Every server needs `recovery_target_timeline=latest`, \
+    `hot_standby=on`, and a `primary_conninfo` whose `application_name` is the name of its node. The parameters shared \
+    with PAF (`ocf:heartbeat:pgsqlms`) have the same meanings and, except for `pghost`, the same defaults.";
 
 /// The meta attributes that the clone needs, each with the reason.
 pub const CLONE_ATTRIBUTES: [(&str, &str); 3] = [
-    ("promotable=true", "Lets Pacemaker promote an instance to primary."),
-    ("notify=true", "The nodes publish their positions when they are notified of a promotion."),
+    ("promotable=true", "Lets Pacemaker promote a standby to primary."),
+    ("notify=true", "The nodes report their WAL positions when they are notified of a promotion."),
     ("promoted-max=1", "There is only one primary."),
 ];
 

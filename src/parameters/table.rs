@@ -24,10 +24,10 @@ parameters! {
     pub system_user: String {
         default: Value("postgres"),
         reloadable: false,
-        short: "Operating system user that owns the instance",
-        long: "The operating system user that owns the instance. PostgreSQL's programs run as this user. A server that \
-            runs as another user counts as this instance if that user owns the data directory, unless the path leads \
-            through a symbolic link made by neither root nor that user.",
+        short: "Operating system user that owns the data directory",
+        long: "The operating system user that owns the data directory. PostgreSQL's programs run as this user. A \
+            server that runs as another user counts as this resource's server if that user owns the data directory, \
+            unless the path leads through a symbolic link made by neither root nor that user.",
         worker: true,
     }
 
@@ -63,10 +63,10 @@ parameters! {
     pub pghost: String {
         default: Value("/var/run/postgresql"),
         reloadable: false,
-        short: "Socket directory or host of the instance",
-        long: "The directory of the Unix socket, or the host, through which the agent connects to the instance. The \
-            address in the instance's `postmaster.pid` takes precedence. The agent does not trust answers from the \
-            server of another instance.",
+        short: "Socket directory or host of the local server",
+        long: "The directory of the Unix socket, or the host, through which the agent connects to the local server. \
+            The address in the server's `postmaster.pid` takes precedence. The agent does not trust answers from a \
+            server that belongs to another data directory.",
         worker: true,
     }
 
@@ -75,8 +75,8 @@ parameters! {
         expected: "a number from 1 to 65535",
         default: Value("5432"),
         reloadable: false,
-        short: "Port of the instance",
-        long: "The port on which the instance listens. The port in the instance's `postmaster.pid` takes precedence.",
+        short: "Port of the local server",
+        long: "The port on which PostgreSQL listens. The port in the server's `postmaster.pid` takes precedence.",
         content: Content::Integer,
         worker: true,
     }
@@ -84,18 +84,18 @@ parameters! {
     pub pguser: String {
         default: SameAs("system_user"),
         reloadable: true,
-        short: "Role for the agent's SQL",
-        long: "The role for the agent's SQL, by default the name of the system user. A password is read from the \
-            system user's `~/.pgpass`. Over a Unix socket it is sent only to a server that runs as that user. Without \
-            `pg_monitor` the primary neither ranks its standbys nor reinstates one that was away. See \
-            pgbaton-setup(7) for the other privileges.",
+        short: "Role that the agent logs in as",
+        long: "The PostgreSQL role that the agent logs in as, by default the name of the system user. A password is \
+            read from the system user's `~/.pgpass`. Over a Unix socket, the password is sent only to a server that \
+            runs as the system user. If the role lacks `pg_monitor`, the primary neither ranks its standbys for a \
+            failover nor makes a returning standby promotable again. See pgbaton-setup(7) for the other privileges.",
     }
 
     pub pgdatabase: String {
         default: Value("postgres"),
         reloadable: true,
-        short: "Database for the agent's SQL",
-        long: "The database for the agent's SQL. The agent stores nothing in it.",
+        short: "Database that the agent connects to",
+        long: "The database that the agent connects to. The agent stores nothing in this database.",
         worker: true,
     }
 
@@ -104,9 +104,9 @@ parameters! {
         expected: "a number of bytes, 0 for no limit",
         default: Value("0"),
         reloadable: true,
-        short: "Bytes of lag above which a standby is not promoted; 0 for no limit",
-        long: "The number of bytes by which a standby may lag behind the primary and still have a promotion score. The \
-            value 0 means no limit. See pgbaton-election(7).",
+        short: "Replication lag in bytes above which a standby is not promoted; 0 for no limit",
+        long: "The replication lag, in bytes, that a standby may have and still get a promotion score. The value 0 \
+            means no limit. See pgbaton-failures(7).",
         content: Content::Integer,
     }
 
@@ -126,10 +126,10 @@ parameters! {
         expected: "a number of seconds, for instance 60",
         default: Value("60"),
         reloadable: true,
-        short: "Seconds to wait for a standby whose position is unknown",
-        long: "The number of seconds, over all attempts, that a promotion waits for a standby that is present but \
-            cannot report its position. The election then proceeds without that standby, unless it is known to have \
-            more WAL. See pgbaton-election(7).",
+        short: "Seconds that a failover waits for a standby to report its WAL position",
+        long: "The number of seconds, over all attempts, that a promotion waits for a standby whose node is online but \
+            which cannot report its WAL position. The promotion then goes ahead without that standby, unless the \
+            standby is known to have more WAL. See pgbaton-failures(7).",
         content: Content::Integer,
     }
 
@@ -138,10 +138,10 @@ parameters! {
         expected: "like 'srv1=3 srv2=2', with numbers from 1 on",
         default: Empty,
         reloadable: true,
-        short: "Preferred nodes among equally advanced standbys, as `srv1=3 srv2=2`",
-        long: "The priorities of nodes, for example `srv1=3 srv2=2`. A node that is not listed has 1. Among standbys \
-            with the same WAL, a failover promotes the one with the highest. It never moves a working primary. See \
-            pgbaton-election(7).",
+        short: "Preferred nodes among standbys with the same WAL, as `srv1=3 srv2=2`",
+        long: "The priorities of the nodes in a failover, for example `srv1=3 srv2=2`. A node that is not listed has \
+            priority 1. Among standbys with the same WAL, a failover promotes the standby with the highest priority. \
+            Priorities never move a working primary, so there is no automatic failback. See pgbaton-failures(7).",
     }
 
     rejoin: String => Rejoin {
@@ -149,20 +149,21 @@ parameters! {
         expected: "none, rewind or clone",
         default: Value("rewind"),
         reloadable: true,
-        short: "Repair of an instance that cannot follow: `none`, `rewind` or `clone`",
-        long: "What the agent does with an instance that cannot follow the primary. With `none` it refuses the \
-            instance. With `rewind` it runs `pg_rewind` on one that has diverged, after keeping its WAL aside. With \
-            `clone` it also runs `pg_basebackup` for one that cannot be rewound, is too far behind or is empty. See \
-            pgbaton-rejoin(7).",
+        short: "Repair of a node that cannot replicate: `none`, `rewind` or `clone`",
+        long: "How the agent repairs a node that cannot replicate from the primary, such as the old primary after a \
+            failover. With `none` the agent refuses the node's data directory, and leaves the repair to you. With \
+            `rewind` the agent saves the WAL of a node that has diverged, and then runs `pg_rewind`. With `clone` the \
+            agent also re-clones a node with `pg_basebackup` if its data directory cannot be rewound, is too far \
+            behind or is empty. See pgbaton-rejoin(7).",
     }
 
     pub clone_command: String {
         default: Empty,
         reloadable: true,
         short: "Shell command that restores a base backup into `%p`",
-        long: "A shell command that restores a base backup into the empty directory `%p`, as the system user. A clone \
-            tries it before `pg_basebackup`, and `pgbaton restore` uses it. It needs a `restore_command`. Keep \
-            secrets out of it. See pgbaton-backups(7).",
+        long: "A shell command that restores a base backup into the empty directory `%p`, and runs as the system user. \
+            A re-clone tries this command before `pg_basebackup`, and `pgbaton restore` uses it too. PostgreSQL needs \
+            a `restore_command` to recover the backup. Do not put secrets into the command. See pgbaton-backups(7).",
         worker: true,
     }
 
@@ -171,8 +172,9 @@ parameters! {
         expected: "a size per second from 32kB to 1GB, or 0 for no limit",
         default: Value("0"),
         reloadable: true,
-        short: "Highest rate of a clone, as `50MB` per second; 0 for no limit",
-        long: "The most that `pg_basebackup` sends per second in a clone, or 0 for no limit. See pgbaton-rejoin(7).",
+        short: "Rate limit of a re-clone, as `50MB` per second; 0 for no limit",
+        long: "The most data per second that `pg_basebackup` transfers in a re-clone, or 0 for no limit. See \
+            pgbaton-rejoin(7).",
         worker: true,
     }
 
@@ -181,8 +183,9 @@ parameters! {
         expected: "none, gzip, lz4 or zstd, optionally with a level as in zstd:3",
         default: Value("none"),
         reloadable: true,
-        short: "Compression of a clone on its way: `none`, `gzip`, `lz4` or `zstd`",
-        long: "How the source compresses a clone, from PostgreSQL 15 on; `zstd:3` sets a level. See pgbaton-rejoin(7).",
+        short: "Compression of a re-clone in transit: `none`, `gzip`, `lz4` or `zstd`",
+        long: "How the sending server compresses the base backup of a re-clone, from PostgreSQL 15 on. A value such as \
+            `zstd:3` also sets the compression level. See pgbaton-rejoin(7).",
         worker: true,
     }
 
@@ -191,9 +194,10 @@ parameters! {
         expected: "a number of directories, at least 1",
         default: Value("3"),
         reloadable: true,
-        short: "Number of kept-aside directories without acknowledged commits to retain",
-        long: "How many of the directories that rewinds and clones have kept aside the agent retains. One that may hold \
-            acknowledged commits does not count, and stays until you remove it. See pgbaton-rejoin(7).",
+        short: "Number of directories saved by rewinds and re-clones that each node keeps",
+        long: "A rewind saves the node's WAL, and a re-clone saves its old data directory. Each node keeps this many \
+            of the saved directories, which `pgbaton kept` lists. A directory that may hold acknowledged commits does \
+            not count, and stays until you remove it. See pgbaton-rejoin(7).",
         content: Content::Integer,
     }
 
@@ -204,8 +208,9 @@ parameters! {
         reloadable: true,
         short: "Maintain replication slots: `auto`, `yes` or `no`",
         long: "Whether the agent maintains, on every node, a physical replication slot for every other node. With \
-            `auto` it does where `max_slot_wal_keep_size` limits what they retain, and with `yes` always. With `no` \
-            it removes its own. The role `pguser` must be a superuser. See pgbaton-slots(7).",
+            `auto` the agent maintains the slots where `max_slot_wal_keep_size` limits the WAL that they retain. With \
+            `yes` it always maintains them, and with `no` it removes the slots that it created. The role `pguser` must \
+            be a superuser. See pgbaton-slots(7).",
     }
 
     failover_slots: String => bool {
@@ -213,11 +218,11 @@ parameters! {
         expected: "'off' or 'on'",
         default: Value("on"),
         reloadable: true,
-        short: "Help logical slots survive a promotion (PostgreSQL 17): `off` or `on`",
-        long: "With `on`, and while the primary has a logical slot with the option `failover`, the agent has the \
-            standbys copy that slot, and keeps `synchronized_standby_slots` in step with them, so that no subscriber \
-            gets ahead of the next primary. Subscribers then wait while no standby streams. This has no effect before \
-            PostgreSQL 17, or without `slots`. See pgbaton-slots(7).",
+        short: "Help logical slots survive a failover (PostgreSQL 17): `off` or `on`",
+        long: "With `on`, the standbys copy each logical slot of the primary that has the option `failover`. While \
+            there is such a slot, the agent also maintains `synchronized_standby_slots`, so that no subscriber gets \
+            ahead of the next primary. Subscribers then wait while no standby is streaming. This parameter has no \
+            effect before PostgreSQL 17, or without `slots`. See pgbaton-slots(7).",
     }
 
     unlogged: String => UnloggedData {
@@ -225,11 +230,11 @@ parameters! {
         expected: "'keep' or 'discard'",
         default: Value("keep"),
         reloadable: true,
-        short: "Unlogged tables and sequences in a planned step: `keep` or `discard`",
-        long: "Only the primary has the contents of unlogged tables and sequences. With `keep` a command refuses to \
-            move the primary while there are any, and restarts it in place. With `discard` they count as a cache, \
-            which a planned step may empty. A crash or a failover empties them in any case. See \
-            pgbaton-switchover(7).",
+        short: "Unlogged tables and sequences in a switchover or restart: `keep` or `discard`",
+        long: "Only the primary has the contents of unlogged tables and sequences. With `keep`, pgbaton's commands \
+            refuse to move the primary while such tables or sequences exist, and restart the primary in place. With \
+            `discard` their contents count as a cache, which a switchover or restart may empty. A crash or a failover \
+            empties them in any case. See pgbaton-switchover(7).",
     }
 
     degraded: String => Degraded {
@@ -239,8 +244,8 @@ parameters! {
         reloadable: true,
         short: "Degraded states in deep monitors: `report` or `hide`",
         long: "With `report`, a monitor with `OCF_CHECK_LEVEL=10` returns 190 (degraded) or 191 (degraded, promoted), \
-            with the reason, once two monitors in a row have seen it. With `hide` only the node attribute \
-            `RESOURCE-state` shows the condition. The plain monitor never returns these codes. See pgbaton-states(7).",
+            with the reason, once two monitors in a row have seen the problem. With `hide` only the node attribute \
+            `RESOURCE-state` shows the problem. The plain monitor never returns these codes. See pgbaton-status(7).",
     }
 
     follow: String => Follow {
@@ -249,11 +254,11 @@ parameters! {
         default: Value("conninfo"),
         reloadable: true,
         short: "Upstream of the standbys: `conninfo` (as configured) or `promoted` (the promoted node)",
-        long: "Which server the standbys follow. With `conninfo` they follow the host in `primary_conninfo`, for \
-            example a virtual IP address. With `promoted` the agent sets that host to the promoted node after each \
-            promotion, and removes `hostaddr` and surplus ports. The host is the node's name, or the value of its \
-            node attribute `pgbaton-RESOURCE-address`. Keep passwords in a password file, because PostgreSQL logs the \
-            new value. See pgbaton-setup(7).",
+        long: "Which server the standbys replicate from. With `conninfo` they connect to the host in \
+            `primary_conninfo`, for example the virtual IP. With `promoted` the agent sets that host to the new \
+            primary after each promotion, and removes `hostaddr` and surplus ports. The host is the node's name, or \
+            the value of its node attribute `pgbaton-RESOURCE-address`. Keep passwords in a password file, because \
+            PostgreSQL logs the new `primary_conninfo`. See pgbaton-setup(7).",
     }
 
     sync: String => Option<SyncMode> {
@@ -266,12 +271,13 @@ parameters! {
         expected: "off, on or strict",
         default: Usually("on"),
         reloadable: true,
-        short: "Synchronous commits: `off`, `on` or `strict`",
-        long: "Whether the agent manages `synchronous_standby_names`. With `on` a commit waits for `sync_standbys` \
-            standbys, or for fewer while fewer are there. With `strict` it waits until there are enough. In both cases \
-            the agent records which nodes may hold the commits, and refuses a promotion that might lose one. With \
-            `off` the administrator's own setting applies, or applies again. While the parameter is not set, a server \
-            that has its own setting keeps it. See pgbaton-sync(7).",
+        short: "Synchronous replication: `off`, `on` or `strict`",
+        long: "Whether the agent manages synchronous replication, by setting `synchronous_standby_names`. With `on` a \
+            commit waits for `sync_standbys` standbys, or for fewer while fewer are available. With `strict` a commit \
+            waits until enough standbys are available. In both modes the agent keeps the list of synchronous standbys \
+            in the CIB, and refuses a promotion that might lose an acknowledged commit. With `off` your own \
+            `synchronous_standby_names` applies. While this parameter is not set, a server that has its own \
+            `synchronous_standby_names` keeps that setting. See pgbaton-sync(7).",
     }
 
     sync_standbys: String => usize {
@@ -279,9 +285,9 @@ parameters! {
         expected: "a number of standbys from 1 to 255",
         default: Value("1"),
         reloadable: true,
-        short: "Number of standbys that confirm a commit",
-        long: "The number of standbys that must have a commit before it is acknowledged. So many nodes may be lost at \
-            once without keeping the others from electing a primary. See pgbaton-sync(7).",
+        short: "Number of synchronous standbys that must confirm a commit",
+        long: "The number of standbys that must have a commit before it is acknowledged to the client. This many nodes \
+            may be lost at once, and the remaining nodes can still fail over. See pgbaton-sync(7).",
         content: Content::Integer,
     }
 
@@ -290,10 +296,11 @@ parameters! {
         expected: "'any' or 'first'",
         default: Value("any"),
         reloadable: true,
-        short: "Which standbys confirm: `any`, or the `first` by priority",
-        long: "Which standbys a commit waits for. With `any` it waits for the quickest. With `first` it waits for the \
-            connected ones with the lowest number in the permanent node attribute `pgbaton-RESOURCE-sync`, and then by \
-            name. The value `no` in that attribute excludes a node under both methods. See pgbaton-sync(7).",
+        short: "Which standbys confirm a commit: `any`, or the `first` by priority",
+        long: "Which standbys a commit waits for. With `any` a commit waits for the quickest standbys. With `first` it \
+            waits for the connected standbys with the lowest number in the permanent node attribute \
+            `pgbaton-RESOURCE-sync`, and node names break a tie. The value `no` in that attribute excludes a node \
+            under both methods. See pgbaton-sync(7).",
     }
 
     sync_timeout: String => Duration {
@@ -302,9 +309,9 @@ parameters! {
         default: Value("10"),
         reloadable: true,
         short: "Seconds after which commits stop waiting for a standby",
-        long: "The number of seconds after which a standby stops being synchronous if it is not connected or holds up a \
-            commit. The minimum lets a standby reconnect under PostgreSQL's default `wal_retrieve_retry_interval`. See \
-            pgbaton-sync(7).",
+        long: "The number of seconds after which a standby stops being synchronous if it is not connected or holds up \
+            a commit. The minimum of 6 seconds lets a standby reconnect under PostgreSQL's default \
+            `wal_retrieve_retry_interval`. See pgbaton-sync(7).",
         content: Content::Integer,
     }
 
@@ -313,8 +320,9 @@ parameters! {
         reloadable: true,
         short: "Node attribute that names each node's zone",
         long: "The name of a permanent node attribute whose value is the node's zone. Commits then wait only for \
-            standbys in other zones than the primary's, so that a whole zone may be lost. While none of those streams, \
-            commits wait under `sync=strict`, and `sync=on` uses the other standbys. See pgbaton-sync(7).",
+            standbys outside the primary's zone, so that they survive the loss of a whole zone. While no such standby \
+            is streaming, commits wait under `sync=strict`, and `sync=on` uses the standbys in the primary's zone. See \
+            pgbaton-sync(7).",
     }
 
     other_site: String => Vec<Endpoint> {
@@ -322,17 +330,19 @@ parameters! {
         expected: "an address, or up to 16 of HOST or HOST:PORT with commas between them",
         default: Empty,
         reloadable: true,
-        short: "Address of the other site, if there are two",
-        long: "The `site_address` of the other site, or a list of `host[:port]` if that does not run pgbaton. Without \
-            the site ticket, this cluster follows it. This needs `follow=promoted`. See pgbaton-sites(7).",
+        short: "Virtual IP of the other site, if there are two sites",
+        long: "The `site_address` of the other site, or a list of `host[:port]` if the other site does not run \
+            pgbaton. While this cluster does not have the site ticket, it replicates from the other site. This \
+            parameter needs `follow=promoted`. See pgbaton-sites(7).",
         worker: true,
     }
 
     pub site_address: String {
         default: Empty,
         reloadable: true,
-        short: "Virtual address of this site, if there are two",
-        long: "The parameter `ip` of this site's virtual address. At a standby site, its node is the standby leader.",
+        short: "Virtual IP of this site, if there are two sites",
+        long: "This site's virtual IP, as in the parameter `ip` of that resource. At a standby site, the node with the \
+            virtual IP is the standby leader, which streams from the other site.",
     }
 
     other_site_slot: String => String {
@@ -341,7 +351,8 @@ parameters! {
         default: Empty,
         reloadable: true,
         short: "Slot to stream from, if the other site does not run pgbaton",
-        long: "A physical slot that you keep at the other site. Leave it unset if that site runs pgbaton.",
+        long: "A physical replication slot that you maintain at the other site. Leave this parameter unset if the \
+            other site runs pgbaton.",
     }
 
     pgbouncer: String => Vec<Endpoint> {
@@ -349,10 +360,10 @@ parameters! {
         expected: "up to 16 of HOST or HOST:PORT with commas between them",
         default: Empty,
         reloadable: true,
-        short: "PgBouncers that hold their clients during a switchover",
-        long: "A list of `host[:port]`, with 6432 as the default port. `pgbaton switchover` and `pgbaton restart` pause \
-            these PgBouncers while no server takes writes, and a failover makes them reconnect. This needs a virtual \
-            address. See pgbaton-pgbouncer(7).",
+        short: "PgBouncers to pause during a switchover or restart",
+        long: "A list of `host[:port]`, with 6432 as the default port. `pgbaton switchover` and `pgbaton restart` \
+            pause these PgBouncers while no server takes writes, and a failover makes them reconnect. This parameter \
+            needs a virtual IP. See pgbaton-pgbouncer(7).",
     }
 
     pub pgbouncer_user: String {
@@ -368,7 +379,7 @@ parameters! {
         default: Value("30"),
         reloadable: true,
         short: "Seconds after which a pause of PgBouncer ends in any case",
-        long: "The number of seconds after which PgBouncer is resumed although no new primary takes writes.",
+        long: "The number of seconds after which PgBouncer is resumed, even if no new primary takes writes yet.",
         content: Content::Integer,
     }
 
@@ -377,9 +388,10 @@ parameters! {
         expected: "yes or no",
         default: Value("yes"),
         reloadable: true,
-        short: "Whether a new primary resets the connections of a lost one",
-        long: "With `yes` the primary gives the other nodes a list of the virtual addresses' connections. After a \
-            failover, clients that still wait for the old primary get an error at once. See pgbaton-applications(7).",
+        short: "Whether to reset the clients' connections after a failover",
+        long: "With `yes` the primary gives the other nodes a list of the TCP connections to the virtual IPs. After a \
+            failover the new primary resets those connections, so that clients get an error at once instead of \
+            hanging. See pgbaton-applications(7).",
     }
 
     log_format: String => LogFormat {
@@ -397,18 +409,18 @@ parameters! {
         default: Empty,
         reloadable: true,
         short: "PostgreSQL's settings for all nodes; set by `pgbaton settings`",
-        long: "Settings of PostgreSQL for all nodes, for example `max_connections = 200; work_mem = '64MB'`. The \
-            agent writes them to a configuration file of its own and has the server read it. A node that cannot use \
-            them keeps the previous ones and reports why. See pgbaton-settings(7).",
+        long: "PostgreSQL's settings for all nodes, for example `max_connections = 200; work_mem = '64MB'`. The agent \
+            writes the settings to a configuration file of its own, and reloads the server. A node that cannot use the \
+            new settings keeps the previous settings and reports why. See pgbaton-settings(7).",
     }
 
     pub hba: String {
         default: Empty,
         reloadable: true,
         short: "Rules of `pg_hba.conf` for all nodes; set by `pgbaton hba`",
-        long: "The rules of `pg_hba.conf` for all nodes, with semicolons between them. The agent replaces that file and \
-            has the server read it. A node on which they are wrong, or would shut out the agent or replication, keeps \
-            the previous ones and reports why. See pgbaton-hba(7).",
+        long: "The rules of `pg_hba.conf` for all nodes, with semicolons between them. The agent replaces \
+            `pg_hba.conf` and reloads the server. If the new rules are invalid on a node, or would lock out the agent \
+            or replication, that node keeps the previous rules and reports why. See pgbaton-hba(7).",
     }
 
     request: String => Option<Order> {
@@ -416,10 +428,10 @@ parameters! {
         expected: "'TIME restart NODE', 'TIME reload NODE' or 'TIME clone NODE', with the time in seconds since 1970",
         default: Empty,
         reloadable: true,
-        short: "Order for one node; set by pgbaton's commands",
-        long: "An order for one node, which `pgbaton restart`, `reload`, `reinit` and `node drain` set. A running \
-            instance obeys it once, and only within a minute of the time that it names. An old value has no effect \
-            and may be removed.",
+        short: "Request to one node; set by pgbaton's commands",
+        long: "A request to one node, which `pgbaton restart`, `reload`, `reinit` and `node drain` set. A running \
+            instance carries the request out once, and only within a minute of the time in the request. An old value \
+            has no effect and may be removed.",
     }
 
     pub recovery_template: Option<String> {
