@@ -103,7 +103,8 @@ install-packaged: install
 	$(INSTALL) -D -m 0644 packaging/sos $(DESTDIR)/etc/sos/extras.d/pgbaton
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR) $(DOCUMENTS) $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
-	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs docs/*
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs docs/*.md docs/*.svg
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs/internals docs/internals/*
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/examples packaging/examples/*
 	chmod 0755 $(DOC_DIR)/examples/*.sh
 	$(INSTALL) -D -m 0755 -t $(DOC_DIR)/pcs-examples pcs-examples/*

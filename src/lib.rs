@@ -1,8 +1,8 @@
 //! pgbaton: PostgreSQL high availability under Pacemaker.
 //!
 //! `agent` has the OCF actions, and `operator` the administrator's commands. Both get their facts from `survey`,
-//! leave decisions to `policy`, and act through `instance` and `cluster`. `docs/architecture.md` describes the
-//! layers, follows a promotion and a rejoin through the code, and says where a change goes.
+//! leave decisions to `policy`, and act through `instance` and `cluster`. `docs/internals/architecture.md` describes
+//! the layers, follows a promotion and a rejoin through the code, and says where a change goes.
 
 mod agent;
 mod cluster;

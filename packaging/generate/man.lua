@@ -19,7 +19,8 @@ local function link(element)
   local file, text = element.target:match("^[^#]*"), stringify(element)
   local page = pages[file]
   if page and not see_also:includes(page) then see_also:insert(page) end
-  local target = page or file:gsub("^%.%./", "")
+  -- Any other file is named by its path in the sources.
+  local target = page or file:gsub("^internals/", "docs/internals/"):gsub("^%.%./", "")
   if file == "" or text == target or text .. ".md" == target then return element.content end
   if text == file then return pandoc.Str(target) end
   return element.content .. { pandoc.Space(), pandoc.Str("[" .. target .. "]") }

@@ -1,7 +1,7 @@
 //! `notify`: what each node does when Pacemaker announces an operation, and when that has completed.
 //!
 //! No notification fails, since Pacemaker would ignore that: problems are logged, and `promote` is the guard. Most of
-//! them run between two commits, so `docs/architecture.md` lists what they may do.
+//! them run between two commits, so `docs/internals/architecture.md` lists what they may do.
 
 use super::context::{Context, Outcome};
 use super::event::Event;

@@ -1,6 +1,6 @@
 //! What the documents and the messages refer to exists.
 
-use crate::{documents, files_below, lines_outside_examples, manual, path, read};
+use crate::{documents, files_below, internals, lines_outside_examples, manual, path, read};
 
 /// The targets of the links within the repository.
 fn links(markdown: &str) -> impl Iterator<Item = &str> {
@@ -57,6 +57,14 @@ fn the_readme_links_to_every_page_and_says_how_to_test() {
         assert!(links(&readme).any(|link| path(link) == page), "{}", page.display());
     }
     assert!(readme.contains("make test"));
+}
+
+#[test]
+fn contributing_links_to_every_page_of_the_internals() {
+    let contributing = read(&path("CONTRIBUTING.md"));
+    for page in internals() {
+        assert!(links(&contributing).any(|link| path(link) == page), "{}", page.display());
+    }
 }
 
 /// The file names of the project's manual pages that a text refers to, as in `pgbaton(8)`.

@@ -24,16 +24,26 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
     entries.flat_map(|entry| if entry.is_dir() { files_below(&entry) } else { vec![entry] }).collect()
 }
 
-/// The pages in `docs/`.
+fn pages_in(directory: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(path(directory)).unwrap().map(|entry| entry.unwrap().path());
+    entries.filter(|file| file.extension().is_some_and(|end| end == "md")).collect()
+}
+
+/// The pages for users, which are also those of `man` and of the web site.
 fn manual() -> Vec<PathBuf> {
-    files_below(&path("docs")).into_iter().filter(|file| file.extension().is_some_and(|end| end == "md")).collect()
+    pages_in("docs")
+}
+
+/// The pages for contributors.
+fn internals() -> Vec<PathBuf> {
+    pages_in("docs/internals")
 }
 
 /// The manual and the Markdown files around it.
 fn documents() -> Vec<PathBuf> {
     let others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
     let of_tests = ["tests/README.md", "tests/lab/README.md", "tests/lab/BENCHMARK.md", "tests/lab/results/README.md"];
-    manual().into_iter().chain(others.map(path)).chain(of_tests.map(path)).collect()
+    manual().into_iter().chain(internals()).chain(others.map(path)).chain(of_tests.map(path)).collect()
 }
 
 fn lines_outside_examples(markdown: &str) -> impl Iterator<Item = &str> {

@@ -1,4 +1,4 @@
-//! What the sources promise beyond what the compiler checks: the architecture of `docs/architecture.md`.
+//! What the sources promise beyond what the compiler checks: the architecture of `docs/internals/architecture.md`.
 //!
 //! Each rule is shown a made-up tree that breaks it, and then the real one.
 

@@ -1,4 +1,5 @@
-//! The rules of the architecture that `docs/architecture.md` describes. Each returns what breaks it, a line for each place.
+//! The rules of the architecture that `docs/internals/architecture.md` describes. Each returns what breaks it, a
+//! line for each place.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,8 +4,8 @@
 //! [newer format](super::formats) is treated. `effect` is what the readers make of that, if it
 //! is more than the loss of an ignored entry, or nothing.
 //!
-//! A new row needs a sample in `tests.rs`, and its lines in `docs/stored-state.md`; the tests say which. The name, the
-//! place and the text of a released row never change.
+//! A new row needs a sample in `tests.rs`, and its lines in `docs/internals/stored-state.md`; the tests say which.
+//! The name, the place and the text of a released row never change.
 
 mod row;
 #[cfg(test)]

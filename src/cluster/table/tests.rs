@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, reports, sync_record};
 use crate::policy::sync::rollback::Found;
 use crate::types::{Newer, NodeName, Position, Rank, Recorded, Stored, SystemId};
 
-const MANUAL: &str = include_str!("../../../docs/stored-state.md");
+const MANUAL: &str = include_str!("../../../docs/internals/stored-state.md");
 
 /// The rows that have been compared with what a release stored for the resource `pgsql`.
 #[derive(Default)]
@@ -290,7 +290,7 @@ fn the_manual_lists_these_attributes_and_no_others() {
         }
     }
     let differences: Vec<_> = listed.symmetric_difference(&expected).collect();
-    assert!(differences.is_empty(), "only in docs/stored-state.md, or only in the table: {differences:?}");
+    assert!(differences.is_empty(), "only in docs/internals/stored-state.md, or only in the table: {differences:?}");
 }
 
 #[test]
@@ -314,5 +314,6 @@ fn the_manual_says_what_the_table_says_of_newer_texts() {
     assert!(TABLE.iter().all(|row| row.if_newer != IfNewer::Recognized || !row.effect.is_empty()));
     let alike = TABLE.chunk_by(|a, b| (a.if_newer, a.effect) == (b.if_newer, b.effect));
     let lines: Vec<_> = alike.filter(|rows| !rows[0].effect.is_empty()).map(line).collect();
-    assert!(table_after("### Newer entries") == lines, "docs/stored-state.md must have:\n{}", lines.join("\n"));
+    let wanted = lines.join("\n");
+    assert!(table_after("### Newer entries") == lines, "docs/internals/stored-state.md must have:\n{wanted}");
 }
