@@ -1,5 +1,5 @@
 #!/bin/bash
-# A virtual address that a cloud moves, with pcs. It has not run in a cloud. See pgbaton-cloud(7).
+# A virtual IP that a cloud moves, with pcs. It has not run in a cloud. See pgbaton-cloud(7).
 # Run it as root on one node; every setting can be given in the environment:
 #     VIP=192.0.2.100 ./cloud-address.sh AGENT [PARAMETER=VALUE...]
 #

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes a standby replay late, and keeps promotions, synchronous commits and reads away from it, with pcs.
-# Run it as root on that standby; every setting can be given in the environment. See pgbaton-reads(7).
+# Run it as root on that standby; every setting can be given in the environment. See pgbaton-applications(7).
 #
 # Before: a cluster that runs the resource pgsql, and has another standby.
 set -euo pipefail

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A second virtual address, for reads, with pcs: it runs on a standby that keeps up, or on the primary. See pgbaton-reads(7).
-# Run it as root on one node; every setting can be given in the environment.
+# A second virtual IP, for reads, with pcs: it runs on a standby that keeps up, or on the primary.
+# Run it as root on one node; every setting can be given in the environment. See pgbaton-applications(7).
 #
 # Before: a cluster that runs the resource pgsql, as `pgbaton create` and three-nodes-vip.sh make it.
 set -euo pipefail

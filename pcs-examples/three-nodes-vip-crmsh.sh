@@ -1,5 +1,5 @@
 #!/bin/bash
-# Three nodes, one virtual address, with crmsh. Run it as root on one node; every setting can be given in the environment.
+# Three nodes, one virtual IP, with crmsh. Run it as root on one node; every setting can be given in the environment.
 #
 # Before: the same version of PostgreSQL on all nodes, one primary and two standbys made by pg_basebackup, all of them
 # stopped, none of them started by systemd; on each node `primary_conninfo` with host=$VIP, dbname=postgres and

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Three nodes without a virtual address, with pcs: for networks where an address cannot move, several sites for instance.
+# Three nodes without a virtual IP, with pcs: for networks where an address cannot move, several sites for instance.
 # Run it as root on one node; every setting can be given in the environment.
 #
 # Clients name all nodes and ask for the one that takes writes (libpq from 12 on; others: pgbaton-applications(7)):

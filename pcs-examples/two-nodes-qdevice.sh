@@ -1,5 +1,5 @@
 #!/bin/bash
-# Two nodes, a quorum device on a third machine, one virtual address, with pcs. Run it as root on one of the two nodes;
+# Two nodes, a quorum device on a third machine, one virtual IP, with pcs. Run it as root on one of the two nodes;
 # every setting can be given in the environment.
 #
 # Before: the same version of PostgreSQL on both nodes, one primary and one standby made by pg_basebackup, both of them

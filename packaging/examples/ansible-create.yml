@@ -76,7 +76,7 @@
     - name: Refuse a new machine beside an existing cluster
       ansible.builtin.assert:
         that: is_member or not members
-        fail_msg: the cluster exists without this machine; add it as pgbaton-nodes(7) says
+        fail_msg: the cluster exists without this machine; add it as pgbaton-operations(7) says
         quiet: true
 
     # Each copy is banned from promotion until `pgbaton create` has seen it catch up.

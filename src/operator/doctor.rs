@@ -33,7 +33,9 @@ const SHOWN: [(Grade, &str, Tone); 3] =
 
 pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     if let Some(id) = arguments.ignore.iter().find(|id| !is_check(id)) {
-        return Err(Exit::Usage.because(format!("there is no check '{}'; pgbaton-doctor(7) lists them", excerpt(id))));
+        return Err(
+            Exit::Usage.because(format!("there is no check '{}'; pgbaton-troubleshooting(7) lists them", excerpt(id)))
+        );
     }
     let deadline = invocation.deadline(9);
     let context = Context::to_look(invocation, deadline)?;

@@ -21,7 +21,7 @@ pub struct InstanceState {
     words: String,
 }
 
-/// The main part of a state. `docs/states.md` explains each.
+/// The main part of a state. `docs/status.md` explains each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Activity {
     Primary,

@@ -175,7 +175,7 @@ impl<'a> Resource<'a> {
         if !readers.is_empty() {
             obstacles.push(format!(
                 "sets the node attribute {readers}, which would mean something else under pgbaton; remove that first, \
-                 and afterwards take the rules of pgbaton-reads(7)"
+                 and afterwards take the rules of pgbaton-applications(7)"
             ));
         }
         obstacles

@@ -61,7 +61,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
         let online = overview.status.member(node.as_str()).filter(|it| it.presence == Presence::Online);
         if let Some(ban) = online.and_then(|member| member.banned_by.as_ref()) {
             return Err(refused(format!(
-                "{node} is in the cluster, and {ban} keeps the instance off it; see pgbaton-nodes(7)"
+                "{node} is in the cluster, and {ban} keeps the instance off it; see pgbaton-operations(7)"
             )));
         }
         let attribute = context.definition.parameters().sync_zone;

@@ -68,7 +68,7 @@ pub enum Refusal {
     NoVoter(NodeName),
     #[error(
         "the position of {0} is not known here; wait for its server, stop it, or see \"WAL cannot be read\" in \
-        pgbaton-election(7)"
+        pgbaton-failures(7)"
     )]
     UnknownPosition(String),
     /// The election's words.

@@ -1,4 +1,4 @@
-//! The rules about a cluster's setup. `findings::table` lists them, and pgbaton-doctor(7) explains them.
+//! The rules about a cluster's setup. `findings::table` lists them, and pgbaton-troubleshooting(7) explains them.
 //!
 //! | a check | is |
 //! |---|---|

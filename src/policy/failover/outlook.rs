@@ -65,7 +65,7 @@ pub fn doubt_about_winner(overview: &Overview, forecast: &Forecast, reachability
     if let Verdict::CatchUp { from, .. } = verdict
         && (has_failed || overview.is_silent(from))
     {
-        return Some(format!("the fetch from {from} may fail; see \"If the fetch fails\" in pgbaton-election(7)"));
+        return Some(format!("the fetch from {from} may fail; see \"If the fetch fails\" in pgbaton-failures(7)"));
     }
     let witness = reachability.0.keys().find(|node| reachability.has_no_route(node, winner))?;
     Some(format!("{witness} cannot connect to the port of {winner}, so clients and standbys may not either"))

@@ -8,7 +8,7 @@ use crate::policy::archive::readings::{ArchiveCause, ArchiveGap, Backlog, NotFet
 use crate::policy::warnings::{Warning, retained_by_none};
 use crate::types::{Moment, size, span};
 
-const READ_ARCHIVE: &str = "man pgbaton-archive";
+const READ_ARCHIVE: &str = "man pgbaton-backups";
 
 pub(super) fn behind(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     require_reports(facts)?;

@@ -310,7 +310,7 @@ pub(super) fn records(facts: &ClusterFacts, findings: &mut FindingList) -> Check
             .see("man pgbaton-sync");
     }
     for text in &facts.published.damaged {
-        findings.warn(damage(text)).see("man pgbaton-stored-state");
+        findings.warn(damage(text)).see("man pgbaton-troubleshooting");
     }
     // No election depends on the rest.
     for text in &facts.configuration.damaged {

@@ -112,7 +112,7 @@ pub(super) fn about_archiver(facts: &ClusterFacts, backlog: &Backlog) -> String 
         ArchiveCause::Slow => {
             psql(facts, &["SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver"])
         }
-        ArchiveCause::SetAside if backlog.log.is_empty() => "man pgbaton-archive".to_owned(),
+        ArchiveCause::SetAside if backlog.log.is_empty() => "man pgbaton-backups".to_owned(),
         ArchiveCause::SetAside => format!("cat -- {log}"),
     }
 }

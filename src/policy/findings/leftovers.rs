@@ -68,7 +68,7 @@ pub(super) fn constraints(facts: &ClusterFacts, findings: &mut FindingList) -> C
                 .warn(format!("{node} is being added, or that command was interrupted; it is not promoted meanwhile"))
         } else if constraint.is_ban && constraint.is_for_primary && constraint.until.is_none() {
             findings
-                .warn(format!("{id} keeps {what} off {node}; if that is to stay, see pgbaton-election(7) for a rule"))
+                .warn(format!("{id} keeps {what} off {node}; if that is to stay, see pgbaton-failures(7) for a rule"))
         } else if constraint.is_ban {
             findings.warn(format!("{id} keeps {what} off {node}{until}"))
         } else {

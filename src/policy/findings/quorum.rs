@@ -42,7 +42,7 @@ pub(super) fn device(facts: &ClusterFacts, findings: &mut FindingList) -> Checke
         if is_whole {
             findings.error(cause).cure("corosync-cfgtool -R");
         } else {
-            findings.error(format!("{cause}; it needs them until the others are back")).see("man pgbaton-two-nodes");
+            findings.error(format!("{cause}; it needs them until the others are back")).see("man pgbaton-setup");
         }
         return Ok(());
     }

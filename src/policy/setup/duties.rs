@@ -118,7 +118,7 @@ impl Patroni {
 fn of_tag(name: &str, value: &Value, node: &NodeName) -> Option<Duty> {
     let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
     let is_on = value.as_str().map_or(is_set(value), is_true);
-    let never_promoted = "exclude it after create, as under \"A node that is never promoted\" in pgbaton-election(7)";
+    let never_promoted = "exclude it after create, as under \"A node that is never promoted\" in pgbaton-failures(7)";
     let never_synchronous = format!("after create: crm_attribute -t nodes -N {node} -n pgbaton-pgsql-sync -v no");
     let text = match (name, number) {
         ("nofailover", _) if is_on => format!("{node} may be promoted; {never_promoted}"),

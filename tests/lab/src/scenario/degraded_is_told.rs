@@ -114,7 +114,7 @@ fn wait_until_nothing_is_listed(lab: &Lab, standby: &str) -> Verdict {
     lab.wait_until("a standby that streams, and an empty list", REMOVAL_LIMIT, gone).map(drop)
 }
 
-/// There the entries are left to `failure-timeout` or a cleanup; see pgbaton-states(7).
+/// There the entries are left to `failure-timeout` or a cleanup; see pgbaton-status(7).
 fn restores_history(lab: &Lab) -> Result<bool> {
     let is_new = r#"dpkg --compare-versions "$(dpkg-query -Wf '${Version}' pacemaker)" ge 2.1.7"#;
     Ok(lab.type_in(&lab.primary()?, is_new)?.code == 0)
