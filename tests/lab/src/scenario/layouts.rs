@@ -156,7 +156,7 @@ pub(super) fn second_site_later(lab: &Lab) -> Verdict {
 }
 
 fn sites(lab: &Lab, is_later: bool) -> Verdict {
-    let [steps, _] = examples(SITES_PAGE, "Setting up")?;
+    let [steps] = examples(SITES_PAGE, "Setting up\n")?;
     let Some((first, second)) = steps.split_once("\n\n# On b1: copy") else { return unexpected(steps) };
     let started = || lab.sql("a1", "select pg_postmaster_start_time()");
     install_packages(lab, "postgresql pacemaker pcs")?;

@@ -1,4 +1,4 @@
-//! The life of two nodes, typed from their page: a stop and a start, and the growth to three.
+//! The life of two nodes, typed from `docs/setup.md`: a stop and a start, and the growth to three.
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
 use crate::wait;
 
-const PAGE: &str = include_str!("../../../../docs/two-nodes.md");
+const PAGE: &str = include_str!("../../../../docs/setup.md");
 const LIMIT: Duration = Duration::from_secs(120);
 const HAS_DELAY: &str = "pcs stonith config | grep pcmk_delay_max";
 
 pub(super) fn without_a_device(all: &Lab) -> Verdict {
-    let [_, without_delay, _] = examples(PAGE, "Growing to three")?;
+    let [_, without_delay, _] = examples(PAGE, "Growing")?;
     prepare(&only(all, TWO), "pcs")?;
     says(all, "srv1", &format!("pgbaton create srv1 srv2 {FENCE}"), 0, &[])?;
     says(all, "srv1", HAS_DELAY, 0, &[])?;
@@ -27,7 +27,7 @@ pub(super) fn without_a_device(all: &Lab) -> Verdict {
 
 pub(super) fn with_a_device(all: &Lab) -> Verdict {
     let [commands] = examples(create::PAGE, "A quorum device")?;
-    let [_, _, without_device] = examples(PAGE, "Growing to three")?;
+    let [_, _, without_device] = examples(PAGE, "Growing")?;
     prepare(&only(all, TWO), "pcs corosync-qdevice")?;
     type_in(all, &commands.replace("--sbd watchdog", FENCE), "")?;
     live_and_grow(all, "pcs corosync-qdevice", without_device)
@@ -74,7 +74,7 @@ pub(super) fn device_that_is_lost(all: &Lab) -> Verdict {
 }
 
 fn live_and_grow(all: &Lab, packages: &str, last_step: &str) -> Verdict {
-    let ([restart], [add, _, _]) = (examples(PAGE, "Stopping and starting")?, examples(PAGE, "Growing to three")?);
+    let ([restart], [add, _, _]) = (examples(PAGE, "Stopping and starting")?, examples(PAGE, "Growing")?);
     let (two, three) = (&only(all, TWO), &only(all, THREE));
     all.flush_disks();
     begin_to_serve(two)?;
