@@ -27,7 +27,7 @@ const REFUSES: &str = "/run/cloud-refuses";
 const LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn cloud_address(lab: &Lab) -> Verdict {
-    let [directory, awsvip, route, alias, probe] = examples(PAGE, "The address")?;
+    let [directory, awsvip, route, alias, probe] = examples(PAGE, "Adding the virtual IP")?;
     let [removal] = examples(PAGE, "Removing")?;
     install_stand_ins(lab)?;
     create_without_an_address(lab)?;

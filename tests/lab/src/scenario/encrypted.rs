@@ -131,7 +131,7 @@ fn fetch_and_rewind(lab: &Lab) -> Verdict {
 
 /// In a cluster that has no TLS, and keeps its configuration in the data directory.
 pub(super) fn switch_on(lab: &Lab) -> Verdict {
-    let [steps] = examples(PAGE, "A running cluster")?;
+    let [steps] = examples(PAGE, "Enabling TLS")?;
     lab.wait_for_findings("srv1", &["replication-tls", "in plain text"])?;
     says(lab, "srv1", AUTHORITY, 0, &[])?;
     issue_certificates(lab)?;

@@ -63,7 +63,7 @@ pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
     assert_role_may_rewind(lab)?;
     lab.expect("srv3", "pgbaton status --timeout 20 >/tmp/status && ! grep -F ? /tmp/status", &[0])?;
     assert_no_password_shows(lab)?;
-    let [change] = super::setup::examples(FENCING, "The password")?;
+    let [change] = super::setup::examples(FENCING, "Changing")?;
     type_in(lab, change, "ipmi <&> s3cret")?;
     assert_no_password_shows(lab)?;
     ask_the_doctor(lab)?;

@@ -133,7 +133,7 @@ pub(crate) fn with_a_disk_and_a_quorum_device(all: &Lab) -> Verdict {
 
 /// A cluster that has only BMCs gets watchdogs later, and they take over from one that is dead.
 pub(crate) fn with_two_levels(lab: &Lab) -> Verdict {
-    let [create] = examples(PAGE, "Two levels")?;
+    let [create] = examples(PAGE, "IPMI with SBD")?;
     prepare(lab, "pcs")?;
     says(lab, "srv1", &format!("pgbaton create srv1 srv2 srv3 {FENCE}"), 0, &[])?;
     everywhere(lab, "apt-get install -y sbd")?;

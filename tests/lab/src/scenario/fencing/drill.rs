@@ -16,7 +16,7 @@ const FEIGNED_SUCCESS: &str = r"printf '#!/bin/sh\ncat >/dev/null\n' >/root/feig
 
 /// The page's command passes, and that node alone has lost its power. Returns what it printed.
 pub(super) fn passes(lab: &Lab, here: &str, node: &str, options: &str) -> Result<String> {
-    let ([example], boots) = (examples(PAGE, "The drill")?, lab.boots());
+    let ([example], boots) = (examples(PAGE, "Testing fencing")?, lab.boots());
     lab.wait_until_all_is_well(here)?;
     lab.expect_drill(node);
     let said = lab.expect(here, &format!("{} {options} --yes", example.replace("srv2", node)), &[0])?;
