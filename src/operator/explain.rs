@@ -86,7 +86,7 @@ fn examine<'a>(
     let (stays, forecast) = foresee(cib, overview, &election, (&lost, quorum != Some(false)), deadline)?;
     let mut doubts = outlook::doubts(overview, &election, stays.is_none(), quorum);
     doubts.extend(outlook::doubt_about_winner(overview, &forecast, &reachability));
-    doubts.extend(published.unread.iter().map(|why| format!("the ballots are not known: {why}")));
+    doubts.extend(published.unread.iter().map(|why| format!("the reported WAL positions are not known: {why}")));
     Ok(Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites, archive_gap: None })
 }
 
@@ -238,7 +238,7 @@ impl Account<'_> {
             (_, Some((node, Verdict::CatchUp { from, because, .. }))) => {
                 format!("{node}, after fetching the WAL of {from} ({because})")
             }
-            (_, Some((node, _))) => format!("{node}: no node that votes has more WAL"),
+            (_, Some((node, _))) => format!("{node}: no node that takes part has more WAL"),
             _ if self.quorum == Some(false) => "NO PRIMARY: the nodes that remain have no quorum".to_owned(),
             _ if self.exit() == Exit::CannotTell => "its result cannot be told from here".to_owned(),
             _ if !self.election.unreached_sources().is_empty() => {

@@ -121,7 +121,7 @@ fn row(Term { entry, lasted, kept_on }: &Term) -> Vec<String> {
     let time = |time: Option<Duration>| time.map_or_else(|| "-".to_owned(), span);
     let mut why = [entry.who.as_deref(), entry.why.as_deref()].into_iter().flatten().collect::<Vec<_>>().join(": ");
     if !kept_on.is_empty() {
-        why += &format!("; commits kept aside on {}", listed(kept_on.iter().copied(), ", "));
+        why += &format!("; commits saved on {}", listed(kept_on.iter().copied(), ", "));
     }
     vec![
         entry.timeline.to_string(),

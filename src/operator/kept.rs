@@ -89,7 +89,7 @@ fn list(context: &Context) -> Exit {
         }
         context.out.command("\nFor more, on that node: ", &format!("{} kept show NAME", context.program()));
     } else if unreadable.is_empty() {
-        context.out.say("No node reports anything kept aside.");
+        context.out.say("No node reports any saved WAL or data directory.");
     }
     if unreadable.is_empty() {
         return Exit::Done;
@@ -178,7 +178,7 @@ fn waldump(context: &Context, item: &Item) -> Option<String> {
 fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
     let instance = local(context)?;
     if is_gone(context, path)? {
-        context.out.say(&format!("Nothing is kept aside as '{}'.", path.display()));
+        context.out.say(&format!("There is no saved directory '{}'.", path.display()));
         context.json("kept-remove", json!({"path": path.display().to_string(), "bytes": 0}));
         return Ok(Exit::Done);
     }
@@ -275,6 +275,6 @@ fn find(context: &Context, wanted: Option<&Path>) -> Result<Item, Error> {
     items(context)?.into_iter().find(|item| wanted.is_none_or(|path| is_meant(item, path))).ok_or_else(|| {
         let named = wanted.map(|path| format!(" as '{}'", path.display())).unwrap_or_default();
         let cure = format!("{} kept list shows the names, and the node to run this on", context.program());
-        Exit::Attention.because(format!("nothing is kept aside on this node{named}; {cure}"))
+        Exit::Attention.because(format!("nothing is saved on this node{named}; {cure}"))
     })
 }

@@ -127,7 +127,7 @@ fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, argum
     if has_discarded {
         context.out.step(&format!("{node} streams"));
     } else {
-        context.out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", context.program()));
+        context.out.step(&format!("{node} streams. To see its saved data: {} kept list", context.program()));
     }
     context.json("reinit", json!({"node": node.as_str(), "from": source}));
     Ok(Exit::Done)

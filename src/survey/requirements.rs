@@ -340,8 +340,8 @@ pub fn advice_on_parent(node: &Node) -> Advice {
     Ok((!may).then(|| {
         format!(
             "{0} may not write in {parent}, beside the data directory: a promotion cannot record its timeline there, \
-             and nothing can be kept aside, rewound, cloned or fetched from another node; move the data directory \
-             into a directory owned by {0}",
+             and nothing can be saved, rewound, cloned or fetched from another node; move the data directory into a \
+             directory owned by {0}",
             owner.name()
         )
     }))

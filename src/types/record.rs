@@ -39,7 +39,7 @@ impl fmt::Display for Stored {
             Stored::Announced => f.write_str("the announced timeline"),
             Stored::SyncRecord => f.write_str("the record of synchronous commits"),
             Stored::FinalPosition(node) => write!(f, "the final position of {node}"),
-            Stored::Ballot(node) => write!(f, "the ballot of {node}"),
+            Stored::Ballot(node) => write!(f, "the reported WAL position of {node}"),
         }
     }
 }

@@ -28,8 +28,8 @@ fn a_saved_cib_tells_the_history() {
     let table = "\
 TL  PRIMARY  SINCE (UTC)          FOR      HOW         FORK   WITHOUT  WHY
  9  srv2     2026-11-24 03:12:11  -        switchover  0/900  0.8 s    root@srv3: kernel
- 8  srv1     2026-11-21 22:40:02  2 d 4 h  failover    0/800  -        srv3 lost; commits kept aside
-                                                                       on srv3
+ 8  srv1     2026-11-21 22:40:02  2 d 4 h  failover    0/800  -        srv3 lost; commits saved on
+                                                                       srv3
 ";
     assert_eq!(shown(LEDGER, "history"), (0, table.to_owned()));
 }

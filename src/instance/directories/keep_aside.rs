@@ -37,7 +37,7 @@ pub(in crate::instance) fn add_own_files(data: &Path, kept: &Path, list: &str) -
                 .and_then(|()| write_list(kept, data, list))
                 .map_err(|e| e.to_string())
         })
-        .map_err(|e| format!("cannot keep the node's own files aside: {e}"))
+        .map_err(|e| format!("cannot save the node's own files: {e}"))
 }
 
 /// Removes the copies of the node's own files: they would bring back what an administrator deletes in the meantime.
@@ -68,7 +68,7 @@ fn can_be_kept(data: &Path, name: &PathBuf) -> bool {
         false => require_space_beside(data, own_files::size(data, std::slice::from_ref(name))),
     };
     refused
-        .map_err(|why| log::warn!("{} cannot be kept aside, and the rewind will remove it: {why}", path.display()))
+        .map_err(|why| log::warn!("{} cannot be saved, and the rewind will remove it: {why}", path.display()))
         .is_ok()
 }
 
@@ -77,7 +77,7 @@ pub(in crate::instance) fn restore_own_files(kept: &Path, data: &Path) -> Result
     take_away(kept, data, |from, to| {
         let moved = let_stay(kept).and_then(|()| move_durably(data, from, to));
         moved.unwrap_or_else(|why| {
-            log::warn!("{} cannot be kept aside, and the rewind will remove it: {why}", from.display())
+            log::warn!("{} cannot be saved, and the rewind will remove it: {why}", from.display())
         });
         Ok(())
     })?;

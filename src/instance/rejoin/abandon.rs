@@ -76,8 +76,8 @@ fn abandon(data: &Path) -> io::Result<String> {
         Err(error) => {
             disable(data)?;
             Ok(format!(
-                "abandoned; the marker could not be read ({error}), so {0} may be incomplete and cannot be \
-                 started: its {VERSION} was renamed to {ABANDONED}; what was kept aside is in {0}.kept-*",
+                "abandoned; the marker could not be read ({error}), so {0} may be incomplete and cannot be started: \
+                 its {VERSION} was renamed to {ABANDONED}; the saved WAL or data is in {0}.kept-*",
                 data.display()
             ))
         }

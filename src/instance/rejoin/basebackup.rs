@@ -171,7 +171,7 @@ impl Clone<'_> {
     fn remove_surplus(&self, marker: &Marker) {
         let spared: Vec<_> = marker.kept_before.iter().chain(&marker.kept).map(PathBuf::as_path).collect();
         if let Err(error) = remove_oldest(self.instance.data_directory(), marker.keep, &spared, &marker.worked_in) {
-            log::warn!("cannot remove old kept-aside directories: {error}");
+            log::warn!("cannot remove old saved directories: {error}");
         }
     }
 
@@ -285,7 +285,7 @@ impl Clone<'_> {
         let lacks = |_: &String| {
             let removed = kept::remove_spare(self.instance.data_directory(), spared, &marker.worked_in);
             removed.unwrap_or_else(|error| {
-                log::warn!("cannot remove old kept-aside directories: {error}");
+                log::warn!("cannot remove old saved directories: {error}");
                 false
             })
         };

@@ -51,7 +51,7 @@ pub(in crate::instance) fn save(data: &Path, first: u64, segment_size: u64) -> R
     let size = new.iter().filter_map(|name| fs::metadata(data.join("pg_wal").join(name)).ok()).map(|file| file.len());
     require_space_beside(data, size.sum())?;
     let copied = new.iter().try_for_each(|name| save_one(data, &kept, name)).and_then(|()| sync_all(&kept));
-    copied.map_err(|e| format!("cannot keep the WAL aside in {}: {e}", kept.display()))
+    copied.map_err(|e| format!("cannot save the WAL in {}: {e}", kept.display()))
 }
 
 /// Adds the segments with these numbers to a kept directory that lacks them. All of it is on disk when this returns.
@@ -61,7 +61,7 @@ pub(super) fn save_earlier(data: &Path, kept: &Path, numbers: Range<u64>, segmen
     new.retain(|name| !["pg_wal", EARLIER].iter().any(|place| kept.join(place).join(name).exists()));
     require_space_beside(data, new.iter().map(|_| segment_size).sum())?;
     let copied = new.iter().try_for_each(|name| copy(&data.join("pg_wal").join(name), &kept.join(EARLIER).join(name)));
-    copied.and_then(|()| sync_all(kept)).map_err(|e| format!("cannot keep the WAL aside in {}: {e}", kept.display()))
+    copied.and_then(|()| sync_all(kept)).map_err(|e| format!("cannot save the WAL in {}: {e}", kept.display()))
 }
 
 /// Adds the remaining files to the kept directory, and gives it its final name.
@@ -75,7 +75,7 @@ pub(in crate::instance) fn finish(data: &Path, name: &Path, list: &str) -> Resul
         fs::rename(&kept, name)?;
         sync_parent(name)
     };
-    add().map_err(|e| format!("cannot keep the WAL aside in {}: {e}", name.display()))
+    add().map_err(|e| format!("cannot save the WAL in {}: {e}", name.display()))
 }
 
 /// Undoes [`finish`]: the next attempt needs the same WAL, and each attempt would otherwise displace an older kept

@@ -87,8 +87,8 @@ pub fn plan_rejoin(instance: &Instance, marker: Marker, deadline: Deadline) -> R
             return Failure::generic(format!("{parent} is full: {error}; free a few MB, but delete nothing in pg_wal"));
         }
         Failure::generic(format!(
-            "cannot write beside the data directory: {error}; files are kept aside there, and the system user may \
-             not write in {parent}: move the data directory into a directory that this user owns"
+            "cannot write beside the data directory: {error}; a rejoin saves files there, and the system user may not \
+             write in {parent}: move the data directory into a directory that this user owns"
         ))
     })
 }

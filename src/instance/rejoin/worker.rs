@@ -144,7 +144,7 @@ fn put_configuration_back(instance: &Instance, marker: &mut Marker) -> Result<()
     }
     if marker.restored {
         let again = keep_own_files_again(data, kept);
-        return again.map_err(|e| format!("cannot keep the configuration aside again in {}: {e}", kept.display()));
+        return again.map_err(|e| format!("cannot save the configuration again in {}: {e}", kept.display()));
     }
     let restored = restore_own_files(kept, data);
     restored.map_err(|e| format!("cannot restore the configuration from {}: {e}", kept.display()))?;

@@ -119,7 +119,7 @@ fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
         ("replay_paused", "Whether this standby's replay is paused.", following.map(|it| it.paused.into())),
         ("lag_bytes", "WAL of its upstream that this standby has not replayed.", following.and_then(Following::lag)),
         ("pending_restart", "The number of settings that wait for a restart.", readings.pending_restart),
-        ("kept_bytes", "The size of what is kept aside on this node.", kept_bytes),
+        ("kept_bytes", "The size of the saved WAL and data directories on this node.", kept_bytes),
     ];
     let roles = [Role::Primary, Role::Standby].map(|role| Sample {
         name: "role",

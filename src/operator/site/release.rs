@@ -101,7 +101,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
 }
 
 fn question(sites: &Sites, plan: &Plan) -> Option<String> {
-    const ASIDE: &str = "The commits that only this site has will leave the database, and be kept aside as WAL.";
+    const ASIDE: &str = "The commits that only this site has will leave the database, and be saved as WAL.";
     Some(match plan {
         Plan::Discard(_) => format!("{ASIDE} Follow the other site?"),
         _ if !sites.ticket.is_granted => return None,
@@ -207,7 +207,7 @@ fn finish(sites: &Sites, plan: &Plan) -> Result<Option<Token>, Error> {
         Plan::Discard(record) => {
             let records = context.again()?.snapshot.cib.records(&context.cluster)?;
             site::adopt(&context.cluster, record, &records, context.deadline(5))?;
-            out.step("the nodes will be rewound; pgbaton kept list then shows what they have kept aside");
+            out.step("the nodes will be rewound; pgbaton kept list then shows their saved WAL");
         }
         Plan::GiveWay => out.say("pgbaton status shows whether this site can follow the other."),
         Plan::Revoke => out.say("There is no token, because there was no primary."),

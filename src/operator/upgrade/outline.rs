@@ -29,7 +29,7 @@ pub(super) fn show_consequences(run: &Run<'_>, plan: &Plan, checked: &Checked) -
         ));
     }
     let Some(rehearsal) = checked.rehearsal else {
-        say("each node here keeps its old data aside, and is cloned from the other site");
+        say("each node here saves its old data, and is re-cloned from the other site");
         return Ok(Pausing::No);
     };
     let outage = span(expected_outage(rehearsal));
@@ -39,7 +39,7 @@ pub(super) fn show_consequences(run: &Run<'_>, plan: &Plan, checked: &Checked) -
     }
     let cloned: Vec<_> = run.others().filter(|it| plan.method(&it.name) == Method::Clone).collect();
     if !cloned.is_empty() {
-        say(&format!("{} will be cloned, and keep the old data aside", joined(cloned.iter().map(|it| &it.name), ", ")));
+        say(&format!("{} will be cloned, and the old data saved", joined(cloned.iter().map(|it| &it.name), ", ")));
     }
     if !cloned.iter().any(|it| it.instance_state().is_some_and(|state| state.is_streaming())) {
         run.warn("no node keeps the old database whole and up to date; take a backup first, or give --no-link");

@@ -65,7 +65,7 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     }
     let judge = |now: &Run<'_>| {
         rollback::refuse_unmovable(&now.instance)
-            .map_err(|why| refused(format!("the new version's data could not be kept aside: {why}")))?;
+            .map_err(|why| refused(format!("the new version's data could not be saved: {why}")))?;
         let mut facts = facts(now, way_back, &plan)?;
         facts.has_whole_old_data |= voucher.as_ref().is_some_and(|node| is_online(now, node));
         rules::judge(&facts).map_err(refused)
@@ -198,7 +198,7 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
             run.warn("this empties the unlogged tables, which no standby has; dump them first if you need their rows");
         }
     }
-    say(&format!("each node keeps what it has of PostgreSQL {to} aside, and takes its old data back or is cloned"));
+    say(&format!("each node saves its data of PostgreSQL {to}, and takes its old data back or is cloned"));
     let has_copy = |it: &&Member| it.role.is_some() && !rules::is_empty(it);
     if let Some(Member { name, .. }) = run.overview.status.members.iter().find(has_copy)
         && loss == Loss::AllSinceCommit

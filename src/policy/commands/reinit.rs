@@ -65,7 +65,7 @@ pub fn judge(overview: &Overview, findings: &Findings, target: &Member, disposal
         true => going_without(overview, node, &primary)?,
         false if disposal == Disposal::Discard => Vec::new(),
         false => {
-            vec![format!("commits that only {node} has, if any, will be only in the directory that is kept aside")]
+            vec![format!("commits that only {node} has, if any, will be only in the saved data directory")]
         }
     };
     let needs_release = overview.streams(target) && overview.holds_commits(node);

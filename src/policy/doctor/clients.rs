@@ -11,8 +11,8 @@ pub fn waking(facts: &ClusterFacts, findings: &mut FindingList) -> Checked {
     let allowed = settings.filter_map(|it| get(it, "max_connections").parse::<usize>().ok()).max().unwrap_or(0);
     if allowed > MOST {
         findings.note(format!(
-            "max_connections is {allowed}, and a failover wakes at most {MOST} clients; give them the settings of \
-             pgbaton-applications(7)"
+            "max_connections is {allowed}, and a failover resets at most {MOST} connections; give the clients the \
+             settings of pgbaton-applications(7)"
         ));
     } else if let Some((node, _)) = facts.servers.iter().find(|(_, answer)| answer.is_err()) {
         return Err(Skip::Unknown(format!("the server on {node} has not reported max_connections")));

@@ -71,7 +71,9 @@ pub fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[Nod
 pub fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
     match ballot_of(node, ballots) {
         Some(Ballot::Vote(_, vote)) => vote.clone(),
-        Some(Ballot::Unreadable(why)) => Vote::Unknown { why: format!("its ballot {why}"), at_least: None },
+        Some(Ballot::Unreadable(why)) => {
+            Vote::Unknown { why: format!("its reported WAL position {why}"), at_least: None }
+        }
         Some(Ballot::Final(..)) | None => Vote::Silent,
     }
 }
@@ -297,7 +299,7 @@ mod tests {
     #[test]
     fn an_unreadable_ballot_is_a_vote_without_a_position() {
         let (old, ballots) = ([name("old")], of_old(Some(Ballot::Unreadable(Newer(2)))));
-        let why = "its ballot was written by a newer pgbaton (format 2)".to_owned();
+        let why = "its reported WAL position was written by a newer pgbaton (format 2)".to_owned();
         assert_eq!(vote_of(&old[0], &ballots), Vote::Unknown { why, at_least: None });
         assert_eq!(electors(&ballots[0]), None);
         for (own, candidate, complete) in [("new", "new", true), ("voter", "new", false), ("old", "old", false)] {

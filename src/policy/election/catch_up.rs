@@ -67,8 +67,8 @@ pub fn refuse_stale_votes(
     match among.iter().find(|node| !lost.is_empty() && *node != own) {
         None => Ok(()),
         Some(other) => Err(Failure::generic(format!(
-            "a node was lost while its WAL was fetched, and {other} may have received more from it since it voted; the next \
-             election asks it again"
+            "a node was lost while its WAL was fetched, and {other} may have received more from it since reporting its \
+             WAL position; the next election asks it again"
         ))),
     }
 }

@@ -144,9 +144,9 @@ impl fmt::Display for Grounds {
             }
             Ground::LeftOut(_) => Ok(()),
         })?;
-        self.sync_record
-            .iter()
-            .try_for_each(|sync_record| write!(f, "; every acknowledged commit is on {sync_record}, and so on a voter"))
+        self.sync_record.iter().try_for_each(|sync_record| {
+            write!(f, "; every acknowledged commit is on {sync_record}, and so on a node that takes part")
+        })
     }
 }
 

@@ -44,12 +44,14 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
         return doubts;
     }
     for node in election.unknown() {
-        let why = if let Vote::Unknown { why, .. } = election.vote(node) { why } else { "no vote".to_owned() };
+        let why = if let Vote::Unknown { why, .. } = election.vote(node) { why } else { "none reported".to_owned() };
         doubts.push(format!("the position of {node} is not known here ({why}); it may win, or be waited for"));
     }
     let voters = overview.status.members.iter().filter(|member| election.voters.contains(&member.name));
     for Member { name, .. } in voters.clone().filter(|member| member.in_maintenance) {
-        doubts.push(format!("{name} is in maintenance mode and cannot vote; it is left out after election_timeout"));
+        doubts.push(format!(
+            "{name} is in maintenance mode and cannot report its WAL position; it is left out after election_timeout"
+        ));
     }
     if voters.filter(|member| overview.streams(member)).count() > 1 {
         doubts.push("while clients write, whichever standby has received most at that instant wins".to_owned());

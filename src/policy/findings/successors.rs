@@ -37,7 +37,7 @@ pub(super) fn no_failover(facts: &ClusterFacts, findings: &mut FindingList) -> C
     } else if keeps_quorum(overview, std::slice::from_ref(&primary.name), None) == Some(false) {
         (Grade::Error, "the other nodes would have no quorum")
     } else if overview.records.sync_record.present().is_some_and(|sync_record| !covers(&names, sync_record)) {
-        (Grade::Error, "an acknowledged commit may be only on nodes that cannot vote")
+        (Grade::Error, "an acknowledged commit may be only on nodes that cannot report their WAL position")
     } else if !voters.iter().filter(|it| is_allowed(it)).any(|it| could_commit(facts, &it.name, &names)) {
         (
             Grade::Error,

@@ -285,7 +285,7 @@ pub static TABLE: &[Row] = &[
     setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
         .forbids(&[Demote])
         .unless_ignored(),
-    setup("wake-clients", clients::waking, "a failover that wakes the address's clients"),
+    setup("wake-clients", clients::waking, "a failover that resets the clients' connections"),
     setup_under(QUORUM, pacemaker::quorum_policy),
     // The setup of Corosync, fencing and systemd.
     setup("token", corosync::token, "a token that suits the machines"),

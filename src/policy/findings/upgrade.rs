@@ -99,7 +99,7 @@ fn offer_rollback(
     }
     let since = Moment(*at).plain();
     let finding = findings.error(format!(
-        "{cause}; if it is lost for good, go back to the old data that is kept aside, which lacks what was written since {since} UTC"
+        "{cause}; if it is lost for good, go back to the saved old data, which lacks what was written since {since} UTC"
     ));
     let mut online = facts.overview.status.members.iter().filter(|it| it.presence == Presence::Online);
     if let Some(whole) = online.find(|member| way_back.whole_on.contains(&member.name.to_string())) {

@@ -162,7 +162,7 @@ fn lack_of_bytes(facts: &ClusterFacts, node: &NodeName, shortage: &Shortage, fin
             findings.warn(cause).on(node).see(largest("-ahx", &volume.path));
         }
         _ if is_much(kept, *threshold) => {
-            let cause = format!("{lack}; directories that were kept aside take {}", size(kept));
+            let cause = format!("{lack}; saved WAL and data directories take {}", size(kept));
             findings.warn(cause).on(node).see(facts.own("kept list"));
         }
         _ => {

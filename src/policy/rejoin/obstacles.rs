@@ -69,14 +69,14 @@ const UNREADABLE: &str = "is not readable for the system user; allow that, or mo
 pub fn to_rewind(entry: &Entry<'_>) -> Obstacle {
     match entry.kind {
         _ if !entry.is_readable => {
-            Some("cannot be kept aside: the system user may not read it; allow that, or move it elsewhere")
+            Some("cannot be saved: the system user may not read it; allow that, or move it elsewhere")
         }
         _ if !entry.is_changeable => Some(
             "cannot be changed by the system user, because of its owner, a mount or an attribute; move it elsewhere \
              and link to it",
         ),
         Kind::Link => (holds_data(entry.name) || is_in(entry.name, &IN_WAL)).then_some(LINKED_DATA),
-        Kind::Device => Some("is a device, which cannot be kept aside; move it elsewhere"),
+        Kind::Device => Some("is a device, which cannot be saved; move it elsewhere"),
         Kind::File | Kind::Directory | Kind::ReadOnlyDirectory | Kind::SocketOrFifo => None,
     }
 }

@@ -200,9 +200,9 @@ pub enum Remedy {
 /// Chooses the remedy that the parameter allows.
 pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
     const REWIND: &str =
-        "set rejoin=rewind to have it kept aside and rewound by pg_rewind, or clone it with 'pgbaton reinit NODE'";
+        "set rejoin=rewind to save its WAL and rewind it with pg_rewind, or clone it with 'pgbaton reinit NODE'";
     const CLONE: &str = "clone it from the primary with 'pgbaton reinit NODE', or set rejoin=clone";
-    const ASIDE: &str = "it may have rows that no other node has: to have it kept aside and cloned, run 'pgbaton \
+    const ASIDE: &str = "it may have rows that no other node has: to save its data and re-clone it, run 'pgbaton \
                          reinit NODE' or set rejoin=clone";
     let cure = match (trouble, rejoin) {
         (Trouble::Foreign { .. }, _) => {

@@ -113,7 +113,7 @@ pub enum Refusal {
     /// The other site is on the first timeline, which does not descend from this site's, the second.
     #[error(
         "both sites have promoted: the other site's timeline {0} does not descend from this site's timeline {1}; to \
-         follow it and keep this site's last commits aside, run here: pgbaton site release --discard"
+         follow it and save this site's last commits as WAL, run here: pgbaton site release --discard"
     )]
     BothPromoted(Timeline, Timeline),
     /// The other site writes the first timeline, and this site has used the second.

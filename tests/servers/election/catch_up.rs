@@ -378,7 +378,10 @@ fn when_the_best_node_is_lost_meanwhile_the_others_are_asked_anew() {
     wait_until("it is under way", || behind.data.with_file_name("data.catchup").exists());
     best.crash();
     cluster.attributes.lose("srv2");
-    flight.finish().expect_code(1).expect_reason("srv4 may have received more from it since it voted");
+    flight
+        .finish()
+        .expect_code(1)
+        .expect_reason("srv4 may have received more from it since reporting its WAL position");
 
     let promotion = Promotion::new(behind, &["srv3", "srv4"]);
     promotion.announce(&[behind, third]);

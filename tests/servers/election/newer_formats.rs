@@ -98,7 +98,8 @@ fn the_ballot_of_a_node_that_takes_no_part_forbids_a_promotion_until_it_is_remov
     promotion.announce(&[&standbys[0]]);
     assert!(cluster.attributes.scores().contains(&format!("srv2={NEVER}")));
     promotion.announce(&[&standbys[1]]);
-    let refused = promotion.promote().expect_code(1).expect_reason(&format!("the ballot of srv1 {REFUSAL}"));
+    let refused =
+        promotion.promote().expect_code(1).expect_reason(&format!("the reported WAL position of srv1 {REFUSAL}"));
     refused.expect_reason(&format!("pgbaton -r {} accept-loss", cluster.resource));
 
     cluster.attributes.lose_all_of("srv1");

@@ -217,7 +217,7 @@ fn the_candidates_own_vote_that_is_still_on_its_way_costs_no_failed_promotion() 
     let vote = cluster.attributes.paper("srv2");
     cluster.attributes.set_paper("srv2", "");
     let promotion = election.begin();
-    wait_until("the wait for srv2", || promotion.has_logged("waiting for this node's vote"));
+    wait_until("the wait for srv2", || promotion.has_logged("waiting for this node's WAL position"));
     cluster.attributes.set_paper("srv2", &vote);
     promotion.finish().expect_code(0);
     assert_eq!(best.seen(), Seen::Primary);
@@ -230,7 +230,7 @@ fn a_vote_that_the_attribute_daemon_refused_is_published_again() {
     let election = Promotion::new(&best, &["srv2", "srv3"]);
     election.announce(&[&best]);
     cluster.attributes.refuse_once();
-    assert_eq!(logged(&election.announce(&[&behind]), "publishing the vote again"), 1);
+    assert_eq!(logged(&election.announce(&[&behind]), "reporting the WAL position again"), 1);
     election.promote().expect_code(0);
 }
 
@@ -435,7 +435,7 @@ fn a_ballot_of_a_newer_voter_is_an_unknown_position() {
     let promotion = Promotion::new(&best, &["srv2", "srv3"]).timeout(2_500);
     promotion.announce(&[&best]);
     let refused = promotion.promote().expect_code(1);
-    refused.expect_reason("srv3 (its ballot was written by a newer pgbaton (format 2))");
+    refused.expect_reason("srv3 (its reported WAL position was written by a newer pgbaton (format 2))");
     assert_eq!(best.seen(), Seen::Standby);
 }
 

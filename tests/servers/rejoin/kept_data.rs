@@ -418,7 +418,7 @@ fn a_file_that_the_owner_may_not_read_is_named_and_a_clone_leaves_it_where_it_is
     old.write("roots", "roots");
     own_by_root(&old.data.join("roots"), None, 0o600);
     let start = old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
-    assert_eq!((start.logged("/roots cannot be kept aside"), old.seen()), (1, Seen::Down), "{start:#?}");
+    assert_eq!((start.logged("/roots cannot be saved"), old.seen()), (1, Seen::Down), "{start:#?}");
     old.call("stop").run().expect_code(0);
     // What a person corrects counts.
     fs::rename(old.data.join("roots"), old.data.with_file_name("roots")).unwrap();

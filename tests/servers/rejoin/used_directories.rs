@@ -70,8 +70,8 @@ fn clutter_and_group_access_are_the_same_after_a_rewind_and_a_clone() {
 fn a_rewind_that_would_fail_on_a_file_is_refused_with_its_name() {
     let Diverged { old, new, .. } = diverged();
     for (node, make, words, mend) in [
-        (&old, "mkdir -m 700 lost+found", "lost+found cannot be kept aside", "rmdir lost+found"),
-        (&old, "mkdir -m 700 base/x", "base/x cannot be kept aside", "rmdir base/x"),
+        (&old, "mkdir -m 700 lost+found", "lost+found cannot be saved", "rmdir lost+found"),
+        (&old, "mkdir -m 700 base/x", "base/x cannot be saved", "rmdir base/x"),
         (&old, "mkdir x; touch x/a", "/x cannot be changed", "rm -r x"),
         (&old, "touch x; mount --bind pg_ident.conf x", "/x cannot be changed", "umount x; rm x"),
         (&old, "mkdir x; mount -t tmpfs none x; mine x", "/x is a mount point", "umount x; rmdir x"),

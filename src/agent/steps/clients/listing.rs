@@ -45,7 +45,7 @@ fn send(cx: &Context, give: impl FnOnce(&mut ClientNotes, Deadline) -> Result<()
     // Also after an error, or each monitor would wait for the slow tool again.
     cx.notes.change(|notes| notes.clients = noted);
     if let Err(error) = result {
-        log::warn!("{error}; a failover may not wake the newest clients");
+        log::warn!("{error}; a failover may not reset the newest clients' connections");
     }
 }
 
@@ -138,7 +138,7 @@ fn list_of(mut established: Vec<(SocketAddr, SocketAddr)>, addresses: &[IpAddr])
     established.retain(|(server, client)| addresses.contains(&server.ip()) && !addresses.contains(&client.ip()));
     let (list, left_out) = Connections::within_limits(established);
     if left_out > 0 {
-        log::warn!("there are more connections than a failover can wake; see pgbaton-applications(7)");
+        log::warn!("there are more connections than a failover can reset; see pgbaton-applications(7)");
     }
     list
 }

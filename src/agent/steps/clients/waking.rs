@@ -36,7 +36,7 @@ pub fn begin(cx: &Context) {
         detach(&mut command, None).spawn()
     });
     if let Err(error) = started {
-        log::warn!("cannot start the process that wakes the last primary's clients: {error}");
+        log::warn!("cannot start the process that resets the last primary's client connections: {error}");
     }
 }
 
@@ -59,7 +59,7 @@ fn wake(cx: &Context, server: SocketAddr, mut clients: Clients) -> Result<(), Fa
         return Ok(());
     }
     let count: usize = clients.values().map(BTreeSet::len).sum();
-    log::info!("waking the clients of {count} connections that the last primary had at {server}");
+    log::info!("resetting {count} client connections that the last primary had at {server}");
     let mut result = Ok(());
     for (round, pause) in PAUSES_MS.map(Duration::from_millis).into_iter().enumerate() {
         sleep(pause);

@@ -345,7 +345,7 @@ fn check_unreplayed(cx: &Context, until: Position, to_replay: u64) -> Result<(),
 /// Corosync like any other, but the DC's order to promote its own instance does not.
 fn wait_for_own_vote(cx: &Context, awaited: &mut Option<Awaited>) -> Result<(), Failure> {
     let awaited = awaited.get_or_insert_with(|| {
-        log::info!("election: waiting for this node's vote to be delivered");
+        log::info!("election: waiting for this node's WAL position to be delivered");
         Awaited { missing: 1, pace: Pace::up_to(DELIVERY / 20), until: before_promotion(cx).at_most(DELIVERY) }
     });
     let has_time = awaited.pace.step(awaited.until);

@@ -108,7 +108,7 @@ pub fn withdraw_vote(cx: &Context, own: &NodeName) {
     let ballots = ballots::read_all(cx.cluster(), cx.deadline().at_most(STEP)).unwrap_or_default();
     if ballots.iter().any(|(node, ballot)| node == own && matches!(ballot, Ballot::Vote(..))) {
         let withdrawn = finish(ballots::begin_publishing(cx.cluster(), None), cx.deadline().at_most(STEP));
-        withdrawn.unwrap_or_else(|error| log::warn!("cannot withdraw this node's vote: {error}"));
+        withdrawn.unwrap_or_else(|error| log::warn!("cannot withdraw this node's reported WAL position: {error}"));
     }
 }
 

@@ -122,7 +122,7 @@ fn has_no_route(cx: &Context, from: &NodeName, to: &NodeName) -> bool {
 fn mark_and_read(cx: &Context) -> Result<Ballots, Failure> {
     let (marked, ballots) =
         concurrently(|| tally::mark_new(cx.cluster(), cx.deadline()), || cx.record_reader().ballots());
-    marked.unwrap_or_else(|error| log::warn!("election: cannot mark this node's vote as new: {error}"));
+    marked.unwrap_or_else(|error| log::warn!("election: cannot mark this node's WAL position as new: {error}"));
     ballots
 }
 
@@ -145,7 +145,8 @@ fn tally_with_own_vote(cx: &Context, own: &NodeName) -> Tally {
 /// failure in every round.
 pub fn stop_waiting_for_new_votes(cx: &Context) {
     if cx.request.in_cluster() {
-        forget_counted(cx).unwrap_or_else(|error| log::warn!("election: cannot stop waiting for new votes: {error}"));
+        forget_counted(cx)
+            .unwrap_or_else(|error| log::warn!("election: cannot stop waiting for new WAL positions: {error}"));
     }
 }
 

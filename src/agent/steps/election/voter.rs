@@ -58,7 +58,7 @@ pub fn cast_vote(
 pub(super) fn publish(cx: &Context, ballot: &Ballot) -> Result<(), Failure> {
     let attempt = || ballots::publish(cx.cluster(), ballot, cx.deadline()).map_err(Failure::of);
     attempt().or_else(|failure| {
-        log::warn!("election: {failure}; publishing the vote again");
+        log::warn!("election: {failure}; reporting the WAL position again");
         attempt()
     })
 }

@@ -126,9 +126,9 @@ pub fn settle_and_warn(cx: &Context, session: &Session) -> Option<Condition> {
 pub fn by_hand_in_words(cx: &Context) -> String {
     let node = cx.node.name().map_or_else(|_| "NODE".to_owned(), |own| own.to_string());
     format!(
-        "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it \
-         sets no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; to \
-         keep it instead, if no other node is the primary, run: pgbaton accept-loss {node}"
+        "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it sets \
+         no promotion scores and is to be demoted, and the WAL that it wrote is saved when it is rewound; to keep it \
+         instead, if no other node is the primary, run: pgbaton accept-loss {node}"
     )
 }
 

@@ -59,7 +59,9 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Records>, deadlin
     // Before the record, which lets the last primary begin its rewind.
     if cx.notes.load().rejoin.is_covered(timeline) {
         let published = covered::publish(cx.cluster(), &record.history, deadline.at_most(deadline.remaining() / 4));
-        published.unwrap_or_else(|error| log::warn!("what the last primary keeps aside may not be removed: {error}"));
+        published.unwrap_or_else(|error| {
+            log::warn!("the last primary's saved WAL may stay until it is removed by hand: {error}")
+        });
     }
     let publishing = record::begin_publishing(cx.cluster(), Some(&record))?;
     if may_write && written.as_ref() != Some(&record) {

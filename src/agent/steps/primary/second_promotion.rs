@@ -50,5 +50,5 @@ pub fn discard_votes(cx: &Context) {
         let votes = all.into_iter().filter(|(_, ballot)| matches!(ballot, Ballot::Vote(..)));
         ballots::discard(cluster, &votes.map(|(node, _)| node).collect::<Vec<_>>(), deadline)
     });
-    discarded.unwrap_or_else(|error| log::warn!("cannot discard the votes: {error}"));
+    discarded.unwrap_or_else(|error| log::warn!("cannot discard the reported WAL positions: {error}"));
 }

@@ -204,6 +204,9 @@ fn clone_or_wait(cx: &Context) -> Result<Preparation, Failure> {
     let plan = plan::new(cx, Work::AwaitPrimary, Trouble::Empty.to_string())?;
     marker::write(cx, &plan)?;
     let data = cx.instance().data_directory().display();
-    log::warn!("{data} is empty and there is no primary: {}; this node does not vote until then", activity_of(&plan));
+    log::warn!(
+        "{data} is empty and there is no primary: {}; this node reports no WAL position until then",
+        activity_of(&plan)
+    );
     Ok(Preparation::UnderWay)
 }

@@ -209,7 +209,7 @@ fn report_filled(cx: &Context) -> ExitCode {
 
 fn nobody_in_words(cx: &Context) -> String {
     if awaits_database(cx.instance().data_directory()) {
-        return "an upgrade has kept this node's data aside, and no node with the version that replaces it is here"
+        return "an upgrade has moved this node's data aside, and no node with the version that replaces it is here"
             .to_owned();
     }
     format!(

@@ -41,7 +41,8 @@ pub fn begin(cx: &Context, source: Option<&NodeName>, wish: Disposal) -> Reply {
     let planned = plan(cx, source).and_then(|plan| {
         if wish == Disposal::Discard && is_aside(&plan.work) {
             return Err(Failure::generic(
-                "a clone has kept the old data aside already; to remove that, abandon the rejoin, see pgbaton-rejoin(7)",
+                "a re-clone has saved the old data directory already; to remove that, abandon the rejoin, see \
+                 pgbaton-rejoin(7)",
             ));
         }
         Ok(plan)

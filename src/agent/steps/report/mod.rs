@@ -261,7 +261,7 @@ pub fn list_kept(cx: &Context) {
     }
     match publish_kept(cx) {
         Ok(()) => cx.notes.change(|notes| (notes.report.kept_listed, notes.report.kept_in_doubt) = (found, false)),
-        Err(failure) => log::warn!("cannot tell the cluster what is kept aside: {failure}"),
+        Err(failure) => log::warn!("cannot report the saved directories to the cluster: {failure}"),
     }
 }
 

@@ -216,7 +216,7 @@ fn prepare(rewind: &Rewind<'_>, marker: &mut Marker, theirs: &SourceFiles) -> Re
     // Not earlier: each interrupted attempt would displace another kept directory.
     let (data, kept) = (rewind.instance.data_directory(), marker.kept.as_deref());
     let removed = remove_oldest(data, marker.keep, kept.as_slice(), &marker.worked_in);
-    removed.unwrap_or_else(|error| log::warn!("cannot remove old kept-aside directories: {error}"));
+    removed.unwrap_or_else(|error| log::warn!("cannot remove old saved directories: {error}"));
     Ok(true)
 }
 

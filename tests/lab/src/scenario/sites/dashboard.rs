@@ -53,7 +53,10 @@ pub(crate) fn shows_both(lab: &Lab) -> Verdict {
     lab.expect(leader, &format!("pgbaton reinit {follower} --yes"), &[0])?;
     board.reads("Zone protection", &[("", "Protected")])?;
     let database = 10.0 * MEGABYTE..=500.0 * MEGABYTE;
-    board.measures("Kept aside", &[(primary, LITTLE), (local, LITTLE), (leader, LITTLE), (follower, database)])?;
+    board.measures(
+        "Saved WAL and data",
+        &[(primary, LITTLE), (local, LITTLE), (leader, LITTLE), (follower, database)],
+    )?;
 
     lab.configure(local, "max_files_per_process = 999")?;
     lab.sql(local, "select pg_wal_replay_pause()")?;

@@ -103,7 +103,7 @@ pub(crate) fn lost_long_after_its_standbys(lab: &Lab) -> Verdict {
 
     lose_for_now(lab, &[old])?;
 
-    lab.wait_until_logged(&mark, "and so on a voter")?;
+    lab.wait_until_logged(&mark, "and so on a node that takes part")?;
     standbys.iter().try_for_each(|standby| lab.receive_again(standby))?;
     lab.wait_for_another_primary(old)?;
     bring_back(lab, old)?;

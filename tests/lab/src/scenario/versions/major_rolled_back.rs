@@ -150,6 +150,6 @@ pub(crate) fn after_tablespaces_have_changed(lab: &Lab) -> Verdict {
 fn refuses_what_it_cannot_keep_aside(lab: &Lab, primary: &str) -> Verdict {
     lab.nodes().iter().try_for_each(|node| says(lab, node, "install -d -m 0700 -o postgres /srv/far", 0, &[]))?;
     lab.sql(primary, "create tablespace far location '/srv/far'")?;
-    says(lab, primary, "pgbaton upgrade --rollback --give-up-writes --yes", 107, &["could not be kept aside", "/srv"])?;
+    says(lab, primary, "pgbaton upgrade --rollback --give-up-writes --yes", 107, &["could not be saved", "/srv"])?;
     lab.sql(primary, "drop tablespace far").map(drop)
 }
