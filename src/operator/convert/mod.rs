@@ -155,12 +155,12 @@ impl<'a> Resource<'a> {
         let all = [
             (
                 self.agent == Agent::Shell && !replicates,
-                "has neither rep_mode=sync nor async, and pgbaton needs replication; see pgbaton-setup(7)",
+                "has neither rep_mode=sync nor async, and pgbaton needs replication; see pgbaton-moving-in(7)",
             ),
             (
                 values.get("replication_slot_name").is_some_and(|name| !name.is_empty()),
                 "has replication_slot_name, and a new primary would lack those slots; remove it first, see \
-                 pgbaton-setup(7)",
+                 pgbaton-moving-in(7)",
             ),
             (
                 !self.is_plain(),
