@@ -1,4 +1,4 @@
-//! The manual's steps for another virtual address, in the README's cluster, and the same steps back.
+//! The manual's steps for another virtual IP, in the README's cluster, and the same steps back.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const NEW: &str = "192.0.2.110";
 const LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn address_is_changed(lab: &Lab) -> Verdict {
-    let [steps] = examples(PAGE, "Changing the virtual address")?;
+    let [steps] = examples(PAGE, "Changing the virtual IP")?;
     set_up(lab)?;
     lab.sql("srv1", "create table orders (n int); grant all on orders to client")?;
     let session = format!("psql -Xh {VIP} -U client postgres -c 'select pg_sleep(600)'; touch /tmp/ended");

@@ -17,7 +17,7 @@ use crate::wait;
 
 pub(super) const FIVE: &[&str] = &["srv1", "srv2", "srv3", "srv4", "srv5"];
 pub(super) const CREATE: &str = include_str!("../../../../docs/create.md");
-const NODES: &str = include_str!("../../../../docs/nodes.md");
+const NODES: &str = include_str!("../../../../docs/operations.md");
 pub(super) const FENCE: &str = "--fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
 const LIMIT: Duration = Duration::from_secs(120);
 /// Longer than the monitor interval of a standby.
