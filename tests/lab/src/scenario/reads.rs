@@ -1,4 +1,4 @@
-//! `docs/reads.md`, typed as it stands.
+//! The sections of `docs/applications.md` on reads and on a delayed standby, typed as they stand.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 use crate::wait::{self, Seen};
 
-const PAGE: &str = include_str!("../../../../docs/reads.md");
+const PAGE: &str = include_str!("../../../../docs/applications.md");
 const LIMIT: Duration = Duration::from_secs(90);
 const READ_ADDRESS: &str = "192.0.2.99";
 const REFUSED: i32 = 107;
