@@ -11,11 +11,16 @@ fn ids_in(source: &str) -> BTreeSet<&str> {
     strings.filter(|string| string.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')).collect()
 }
 
-/// What stands between backticks in one column of the page's tables. The first column is 1.
-fn literals_in_column(page: &str, column: usize) -> BTreeSet<&str> {
-    let rows = page.lines().filter(|line| line.starts_with('|'));
-    let cells = rows.filter_map(|row| row.split('|').nth(column));
-    cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect()
+/// The page's entries: each ID that is a heading, with the text up to the next heading.
+fn entries(page: &str) -> impl Iterator<Item = (&str, &str)> {
+    page.split("\n#").filter_map(|section| section.strip_prefix("## `")?.split_once("`\n"))
+}
+
+/// The words of messages that a text quotes, in the paragraphs that begin with a grade.
+fn quoted_words(text: &str) -> impl Iterator<Item = &str> {
+    let grades = ["Error: ", "Warning: ", "Error or warning: ", "Refusal: "];
+    let paragraphs = text.split("\n\n").filter(move |it| grades.iter().any(|grade| it.starts_with(grade)));
+    paragraphs.flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2))
 }
 
 /// The rules and their messages, with the lines of each long string joined.
@@ -40,13 +45,24 @@ fn ids_are_read_from_rows_and_checks() {
 }
 
 #[test]
+fn entries_are_read_from_headings() {
+    let page = "\n### A `b`\n\n### `behind`\n\nRun `this`.\n\nWarning: `a`, `b c`\n\n## More\n\nError: `d`\n";
+    let found: Vec<_> = entries(page).map(|(id, text)| (id, Vec::from_iter(quoted_words(text)))).collect();
+    assert_eq!(found, [("behind", vec!["a", "b c"])]);
+}
+
+/// A heading is an ID's anchor, so each has only one.
+#[test]
 fn the_page_has_every_id_and_no_other() {
     let (table, page) = (read(&path("src/policy/findings/table.rs")), read(&path("docs/troubleshooting.md")));
-    let (ids, listed) = (ids_in(&table), literals_in_column(&page, 1));
+    let (ids, mut listed) = (ids_in(&table), BTreeSet::new());
     assert!(ids.contains("no-primary"), "the table of findings has moved");
+    for (id, _) in entries(&page) {
+        assert!(listed.insert(id), "docs/troubleshooting.md has two headings for {id}");
+    }
 
     let missing: Vec<_> = ids.difference(&listed).collect();
-    assert!(missing.is_empty(), "add these to docs/troubleshooting.md, under their symptom: {missing:?}");
+    assert!(missing.is_empty(), "give each of these a heading in docs/troubleshooting.md: {missing:?}");
     let unknown: Vec<_> = listed.difference(&ids).collect();
     assert!(unknown.is_empty(), "docs/troubleshooting.md lists IDs that no finding has: {unknown:?}");
 }
@@ -55,6 +71,16 @@ fn the_page_has_every_id_and_no_other() {
 #[test]
 fn the_quoted_words_are_in_the_rules() {
     let (sources, page) = (sources_of_the_rules(), read(&path("docs/troubleshooting.md")));
-    let unknown: Vec<_> = literals_in_column(&page, 2).into_iter().filter(|words| !sources.contains(words)).collect();
+    let unknown: Vec<_> = quoted_words(&page).filter(|words| !sources.contains(words)).collect();
     assert!(unknown.is_empty(), "docs/troubleshooting.md quotes words that no message has: {unknown:?}");
+}
+
+/// A misspelt grade would hide its words from the test above.
+#[test]
+fn every_issue_and_refusal_quotes_its_message() {
+    let page = read(&path("docs/troubleshooting.md"));
+    let sections = page.split("\n## ").filter(|section| !section.starts_with("Checks: "));
+    for (id, text) in sections.flat_map(entries) {
+        assert!(quoted_words(text).next().is_some(), "{id} in docs/troubleshooting.md quotes no message");
+    }
 }

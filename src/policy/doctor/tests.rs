@@ -341,10 +341,17 @@ fn what_was_not_seen_is_never_ok() {
 
 #[test]
 fn each_check_has_a_case_and_an_entry_in_the_manual() {
-    let page = include_str!("../../../docs/doctor.md");
-    let listed: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("| `")?.split(" |").next()).collect();
-    // The manual of `status` has the checks that are named after its issues, and those of two sites and PgBouncer
-    // have pages of their own.
+    let page = include_str!("../../../docs/troubleshooting.md");
+    let sections = page.split("\n## ").filter(|section| section.starts_with("Checks: "));
+    let entries = sections.flat_map(|section| section.split("\n### `").filter_map(|entry| entry.split_once("`\n")));
+    let is_local = |text: &str| text.replace('\n', " ").contains("Checks the local node only.");
+    let listed: BTreeSet<_> = entries.map(|(id, text)| (id, is_local(text))).collect();
+    // A check that is named after an issue shares that issue's entry.
+    let is_issue = |id: &str| TABLE.iter().any(|row| row.is_issue && row.id == id);
+    let others = TABLE.iter().filter_map(|row| row.check).filter(|check| !is_issue(check.id));
+    assert_eq!(listed, others.map(|check| (check.id, check.is_local)).collect::<BTreeSet<_>>());
+
+    // The checks that are named after an issue need no case here, nor do those of two sites and PgBouncer.
     const OWN_NAMES: &str = "versions standby-settings rewindable slot-bound slot-name archiver unlogged slot-sync \
         hba instance agent-login upstream replication self-replication rewind-rights rejoin \
         sync-standbys sync-zone sync-commit sync-intervals crash-restart parameters clone \
@@ -355,9 +362,6 @@ fn each_check_has_a_case_and_an_entry_in_the_manual() {
     let has_own_name = |check: &Check| OWN_NAMES.split(' ').any(|id| id == check.id);
     let rows = TABLE.iter().filter(|row| row.applies == Applies::Always);
     let checks = rows.filter_map(|row| row.check.filter(|check| !row.is_issue || has_own_name(check)));
-    let entry = |check: &Check| format!("{}`{}", check.id, if check.is_local { " (local)" } else { "" });
-    let entries: BTreeSet<_> = listed.iter().copied().map(str::to_owned).collect();
-    assert_eq!(entries, checks.clone().map(|check| entry(&check)).collect());
     for check in checks {
         assert!(EXPECTED.lines().any(|line| line.starts_with(&format!("{}: ", check.id))), "{}", check.id);
     }

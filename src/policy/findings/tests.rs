@@ -510,11 +510,8 @@ fn only_a_command_with_the_option_offers_to_ignore_a_finding() {
 #[test]
 fn the_manual_lists_every_issue() {
     let page = include_str!("../../../docs/troubleshooting.md");
-    // These two sections have the findings that are no issues.
-    let others = ["A command is refused\n", "Doctor reports a check\n"];
-    let sections = page.split("\n## ").filter(|section| !others.iter().any(|title| section.starts_with(title)));
-    let lines = sections.flat_map(str::lines);
-    let mut listed: Vec<_> = lines.filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
+    let lines = page.split("\n## ").filter(|section| section.starts_with("Issues: ")).flat_map(str::lines);
+    let mut listed: Vec<_> = lines.filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`')).collect();
     listed.sort_unstable();
     let mut ids: Vec<_> = TABLE.iter().filter(|row| row.is_issue).map(|row| row.id).collect();
     ids.sort_unstable();

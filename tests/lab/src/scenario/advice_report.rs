@@ -34,12 +34,11 @@ pub(crate) fn report() -> Result<ExitCode> {
 
 /// A test of the product holds that page to its table of findings.
 fn issues() -> BTreeSet<&'static str> {
-    let of_status = |section: &&str| !section.starts_with("A command is refused") && !section.starts_with("Doctor");
-    TROUBLESHOOTING.split("\n## ").filter(of_status).flat_map(ids).collect()
+    TROUBLESHOOTING.split("\n## ").filter(|section| section.starts_with("Issues: ")).flat_map(ids).collect()
 }
 
 fn ids(section: &str) -> impl Iterator<Item = &str> {
-    section.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next())
+    section.lines().filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`'))
 }
 
 #[cfg(test)]
@@ -51,7 +50,7 @@ mod tests {
         let outages = BTreeSet::from_iter(OUTAGES.split(' '));
         assert!(outages.is_subset(&issues()));
         let is_about_outage =
-            |it: &&str| it.starts_with("No node takes writes") || it.starts_with("There is a primary");
+            |it: &&str| it.starts_with("Issues: no node takes writes") || it.starts_with("Issues: clients cannot");
         let listed: BTreeSet<_> = TROUBLESHOOTING.split("\n## ").filter(is_about_outage).flat_map(ids).collect();
         // An unreadable record ends by the last resort of `no-primary`, or by upgrading pgbaton.
         assert_eq!(Vec::from_iter(listed.difference(&outages)), [&"record"]);
