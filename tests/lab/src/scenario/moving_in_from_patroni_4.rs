@@ -12,7 +12,7 @@ use crate::harness::{Lab, patroni};
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(180);
-const ELECTION: &str = include_str!("../../../../docs/election.md");
+const FAILURES: &str = include_str!("../../../../docs/failures.md");
 const PREPARE: &str = "pgbaton node prepare --address 192.0.2.100 --role pgbaton --yes";
 
 /// Both guides remove the data of Debian's instance. `$CONFIG_DIR` is the line for that key, if any.
@@ -123,7 +123,7 @@ fn change_everything(lab: &Lab) -> Verdict {
 
 fn with_a_node_that_is_never_promoted(lab: &Lab) -> Verdict {
     let [_, never, other] = lab.cast()?;
-    let section = ELECTION.split_once("### A node that is never promoted").map_or("", |(_, rest)| rest);
+    let section = FAILURES.split_once("### A node that is never promoted").map_or("", |(_, rest)| rest);
     let rule = section.split("```").nth(1).unwrap_or_default().trim_start_matches("sh\n");
     says(lab, &other, &rule.replace("srv3", &never), 0, &[])?;
     assert_is_well(lab)?;
