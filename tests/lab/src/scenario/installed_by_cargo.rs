@@ -1,10 +1,10 @@
-//! The README's other way to install: only the executable, without the files of a package.
+//! The manual's other way to install: only the executable, without the files of a package.
 
 use std::process::Command;
 use std::time::Duration;
 
 use super::Verdict;
-use super::readme_from_bare_machines::{create_cluster, readme, type_in};
+use super::readme_from_bare_machines::{INSTALL, create_cluster, type_in};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
@@ -33,9 +33,8 @@ pub(super) fn installed_by_cargo(lab: &Lab) -> Verdict {
 
 /// The nodes have no compiler, so this machine builds the last commit, and they get what it has installed.
 fn install(lab: &Lab) -> Result<()> {
-    let readme = readme()?;
-    let Some(line) = readme.lines().map(str::trim).find(|line| line.starts_with("cargo install ")) else {
-        return unexpected("the README has no line with 'cargo install'");
+    let Some(line) = INSTALL.lines().map(str::trim).find(|line| line.starts_with("cargo install ")) else {
+        return unexpected("docs/install.md has no line with 'cargo install'");
     };
     let root = paths::lab().join("cargo-install");
     let line = line.replace("URL", r#""file://$0""#).replace("/usr/local", r#""$1""#);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Verdict;
 use super::encrypted;
 use super::operator::backups::example;
-use super::readme_from_bare_machines::{MAJOR, blocks, install, last_steps, readme, type_in};
+use super::readme_from_bare_machines::{INSTALL, MAJOR, blocks, install, last_steps, readme, type_in};
 use super::setup::{CREATE, FENCE, assert_is_well, everywhere, examples, install_packages, only, says};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -36,12 +36,8 @@ pub(super) fn pgdg(lab: &Lab) -> Verdict {
 }
 
 pub(super) fn rhel_packages() -> Result<String> {
-    let readme = readme()?;
-    let block = readme.split_once("\n## On RHEL\n").and_then(|(_, rest)| rest.split("```").nth(1));
-    block.map_or_else(
-        || unexpected("the README has no steps for RHEL"),
-        |it| Ok(it.trim_start_matches("sh\n").to_owned()),
-    )
+    let [_, packages] = examples(INSTALL, "On RHEL")?;
+    Ok(packages.to_owned())
 }
 
 /// The README from its second step on, `hba`, a lost data directory, and a restore after the loss of all.

@@ -18,6 +18,7 @@ use crate::{package, paths, transcripts};
 
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
 const FENCING: &str = include_str!("../../../../docs/fencing.md");
+pub(super) const INSTALL: &str = include_str!("../../../../docs/install.md");
 const HEADING: &str = "\n## Three nodes in five minutes\n";
 /// The version of PostgreSQL that the README is written for.
 pub(super) const MAJOR: &str = "17";
@@ -149,6 +150,10 @@ pub(super) fn let_the_client_in(lab: &Lab) -> Result<()> {
         lab.sql(&node, "select pg_reload_conf()")?;
     }
     lab.flush_disks();
+    create_the_clients_table(lab)
+}
+
+pub(super) fn create_the_clients_table(lab: &Lab) -> Result<()> {
     let table = "create role client login; create schema lab authorization client; set role client; \
                  create table lab.rows (client integer not null, n bigint not null)";
     lab.sql(&lab.primary()?, table).map(drop)

@@ -1,4 +1,4 @@
-//! `pgbaton hba`, as docs/hba.md has it.
+//! `pgbaton hba`, with its refusals. `the_guide` types the examples of docs/hba.md.
 
 use std::time::Duration;
 
@@ -12,7 +12,6 @@ const FILE: &str = "/etc/postgresql/pg_hba.conf";
 const ADD: &str = "pgbaton hba add 'host shop app 198.51.100.0/24 scram-sha-256'";
 
 pub(crate) fn shared_hba(lab: &Lab) -> Verdict {
-    assert_says(include_str!("../../../../docs/hba.md"), &[ADD])?;
     let [primary, standby, away] = lab.cast()?;
     let types = |line: &str, code, phrases: &[&str]| assert_says(&lab.expect(&standby, line, &[code])?, phrases);
     lab.take_back_later("hba")?;

@@ -9,7 +9,7 @@ use crate::harness::operator::assert_says;
 use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 
-const PAGE: &str = include_str!("../../../../../docs/backups.md");
+pub(in crate::scenario) const PAGE: &str = include_str!("../../../../../docs/backups.md");
 const LIMIT: Duration = Duration::from_secs(120);
 const REFUSED: i32 = 107;
 pub(in crate::scenario) const TIME: &str = "2026-03-14 09:25:00+01";
@@ -46,7 +46,7 @@ pub(in crate::scenario) fn back_up(lab: &Lab) -> Verdict {
 
 pub(in crate::scenario) fn assert_orders(lab: &Lab, nodes: &[String], count: u32) -> Verdict {
     let check =
-        |node: &String| assert_says(&lab.expect(node, example("psql")?, &[0])?, &[&format!(" {count} (1 row)")]);
+        |node: &String| assert_says(&lab.expect(node, example("count(*)")?, &[0])?, &[&format!(" {count} (1 row)")]);
     nodes.iter().try_for_each(check)
 }
 

@@ -68,7 +68,7 @@ pub(crate) fn of_the_primary(lab: &Lab) -> Verdict {
 
 /// The page's commands for every node, the primary's last.
 pub(crate) fn and_reboot_all(lab: &Lab) -> Verdict {
-    let [away, back] = examples(PAGE, "One node")?;
+    let [away, back] = examples(PAGE, "How do I update and reboot a node?")?;
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     let [primary, first, second] = &lab.cast()?;
     let [pooler] = &lab.pgbouncers(primary, [""])?;
