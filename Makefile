@@ -7,7 +7,8 @@
 ##   deb              a package of that binary, in target/deb (needs debhelper)
 ##   docs             the generated parts of docs/, the completions, the manual pages and the lab's cluster
 ##   man              only the manual pages, from docs/*.md (installs pandoc)
-##   site             the manual as a web site with search, in target/site (installs MkDocs below target)
+##   site             the manual as a web site with search, in target/site (installs Zensical below target)
+##   site-search      types packaging/site/questions.txt into that search, in a browser (installs chromium)
 ##   lint             rustfmt, clippy and rustdoc; also cargo-deny, if installed
 ##
 ## Testing (root; Debian, or Ubuntu with LAB_MIRROR=URL; see tests/README.md)
@@ -216,10 +217,15 @@ man:
 	packaging/generate/man
 
 SITE_TOOLS = $(TARGET)/site-tools
-.PHONY: site
+.PHONY: site site-search
 site: $(SITE_TOOLS)/installed
-	$(SITE_TOOLS)/bin/python -B -m mkdocs build --config-file packaging/site/mkdocs.yml --site-dir "$(abspath $(TARGET)/site)"
+	rm -rf $(TARGET)/site
+	$(SITE_TOOLS)/bin/python packaging/site/build $(TARGET)/site
 	$(SITE_TOOLS)/bin/python packaging/site/check-links $(TARGET)/site
+
+site-search: site
+	@command -v chromedriver >/dev/null || { $(APT_INSTALL) chromium chromium-driver; }
+	$(SITE_TOOLS)/bin/python packaging/site/ask $(TARGET)/site
 
 $(SITE_TOOLS)/installed: packaging/site/requirements.txt
 	@python3 -c 'import ensurepip' 2>/dev/null || { $(APT_INSTALL) python3-venv; }

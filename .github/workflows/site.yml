@@ -1,4 +1,4 @@
-# Builds the manual as a web site and checks its links. From main, it also publishes the site.
+# Builds the manual as a web site and checks its links and its search. From main, it also publishes the site.
 # That needs "GitHub Actions" as the source in the repository's settings for Pages.
 name: site
 
@@ -19,7 +19,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: make site
+      # The runner has Chrome and its driver.
+      - run: make site-search
       - uses: actions/upload-pages-artifact@v3
         with:
           path: target/site
