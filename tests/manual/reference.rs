@@ -43,7 +43,7 @@ The resource agent `ocf:pgbaton:postgresql`.
 ## Overview
 
 All parameters are optional. Pacemaker restarts all instances when a parameter changes, unless it is
-[reloadable](settings.md#resource-parameters).
+[reloadable](settings.md#changing-a-resource-parameter).
 
 ```sh
 pcs resource update pgsql rejoin=clone
@@ -56,7 +56,7 @@ pcs resource update pgsql rejoin=clone
 
 {parameters}## Operations
 
-These are the advised timeouts and intervals. [Setup](setup.md#pacemaker) has a complete resource definition.
+These are the advised timeouts and intervals. [Setup](setup.md#the-pacemaker-resource) has a complete resource definition.
 
 | Action | Timeout | Interval | Role |
 |---|---|---|---|
