@@ -9,7 +9,9 @@ use crate::agent::timer::Timer;
 use crate::cluster::cib::Cib;
 use crate::cluster::{ClusterError, promotion_history, record, scheduler};
 use crate::ocf::Operation;
+use crate::policy::doctor::facts::Known;
 use crate::policy::overview::definition::Definition;
+use crate::policy::overview::placement::{Objection, Obstacle};
 use crate::policy::succession::{PromotionFacts, entry, prolonged};
 use crate::survey::placement::Trials;
 use crate::sys::{Deadline, now};
@@ -20,6 +22,9 @@ const BRIEFLY: Duration = Duration::from_secs(1);
 
 /// An address that has not started by then is stopped for another reason, and the history refuses an entry for good.
 const ADDRESS: Duration = Duration::from_secs(300);
+
+/// How long the monitors try to find out what has moved the primary. The machine is busiest during the first try.
+const CAUSE: Duration = Duration::from_mins(1);
 
 /// After an operation: notes the primaries that this instance has run beside, which tells a failover from a cold start.
 pub fn note_primaries(cx: &Context, done: Operation, notes: &mut HistoryNotes) {
@@ -119,7 +124,7 @@ fn enter(
 /// primary if nobody has.
 pub fn add_wait_for_address(cx: &Context) {
     let Some(since) = cx.notes.load().history.awaits_address_since else { return };
-    let is_settled = amend(cx, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
+    let is_settled = amend(cx, since, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
         log::warn!("the promotion history may lack the time until the address had started: {error}");
         false
     });
@@ -128,8 +133,8 @@ pub fn add_wait_for_address(cx: &Context) {
     }
 }
 
-/// Returns false while the address has not started.
-fn amend(cx: &Context, deadline: Deadline) -> Result<bool, ClusterError> {
+/// Returns false while the address has not started, or the scheduler has not answered.
+fn amend(cx: &Context, since: Timer, deadline: Deadline) -> Result<bool, ClusterError> {
     let (cluster, cib) = (cx.cluster(), Cib::query(deadline)?);
     let own = cib.records(cluster)?.record.filter(|record| cx.node.name().is_ok_and(|own| own == record.primary));
     let Some((record, definition)) = own.zip(cib.definition(cluster.resource())) else { return Ok(true) };
@@ -139,26 +144,38 @@ fn amend(cx: &Context, deadline: Deadline) -> Result<bool, ClusterError> {
     let history = promotion_history::parse(&cib.property(&promotion_history::name(cluster)).unwrap_or_default());
     let Some(entry) = history.ok().and_then(|history| history.of(&record).cloned()) else { return Ok(true) };
     let felt = prolonged(&entry, &promotion_history::announced_handover(cluster, deadline)?, reachable);
-    let why = entry.why.clone().or_else(|| unasked_cause(cx, &cib, &definition, &entry));
+    let cause = match entry.previous.as_ref() {
+        Some(from) if entry.how == Succession::Switchover && entry.who.is_none() && entry.why.is_none() => {
+            unasked_cause(cx, &cib, &definition, from)
+        }
+        _ => Ok(None),
+    };
+    let is_settled = cause.is_ok() || since.has_run(CAUSE);
+    let why = cause.unwrap_or_else(|why| {
+        log::info!("what has moved the primary is not known yet: {why}");
+        None
+    });
+    let why = why.or_else(|| entry.why.clone());
     let amended = Promotion { without: felt.or(entry.without), why, ..entry.clone() };
     if amended != entry {
         let deadline = cx.deadline().at_most(2 * BRIEFLY);
         let found = promotion_history::read(cluster, &record.primary, &record.primary, deadline)?;
         promotion_history::write_with_record(cluster, &found, &amended, &record, deadline)?;
     }
-    Ok(true)
+    Ok(is_settled)
 }
 
-/// What keeps the primary from going back is what has moved it. The scheduler is asked only after a switchover that
-/// has no other explanation.
-fn unasked_cause(cx: &Context, cib: &Cib, definition: &Definition, entry: &Promotion) -> Option<String> {
-    let from = entry.previous.as_ref().filter(|_| entry.how == Succession::Switchover && entry.who.is_none())?;
-    let deadline = cx.deadline().at_most(cx.deadline().remaining() / 3);
-    let status = scheduler::status(cib, definition, deadline).ok()?;
-    let member = status.member(from.as_str())?;
+/// What keeps the primary from going back is what has moved it.
+fn unasked_cause(cx: &Context, cib: &Cib, definition: &Definition, from: &NodeName) -> Known<Option<String>> {
+    let deadline = cx.deadline().at_most(cx.deadline().remaining() * 2 / 3);
+    let status = scheduler::status(cib, definition, deadline).map_err(|error| error.to_string())?;
+    let Some(member) = status.member(from.as_str()) else { return Ok(None) };
     if let Some(ban) = member.banned_by.as_ref().or(member.unpromotable_by.as_ref()) {
-        return Some(ban.clone());
+        return Ok(Some(ban.clone()));
     }
-    let obstacle = Trials::of(cib, definition, &status).examine(from, deadline).ok()?.err()?;
-    (!obstacle.causes.is_empty()).then(|| obstacle.names())
+    match Trials::of(cib, definition, &status).examine(from, deadline).map_err(|error| error.to_string())? {
+        Err(Obstacle { objection: Objection::Busy(step), .. }) => Err(format!("Pacemaker is about to {step}")),
+        Err(obstacle) if !obstacle.causes.is_empty() => Ok(Some(obstacle.names())),
+        Err(_) | Ok(_) => Ok(None),
+    }
 }

@@ -209,7 +209,7 @@ pub(super) fn looking_without_root(lab: &Lab) -> Verdict {
     says(lab, primary, &format!("set -e\n{on_one}"), 0, &[])?;
     let alice = |line: &str| format!("cd /; runuser -u alice -- bash -e <<'END'\n{line}\nEND");
     lab.wait_until_all_is_well(standby)?;
-    let answers = [(0, primary.as_str()), (112, "Pacemaker   would fence"), (0, "cold start"), (0, "LOG:")];
+    let answers = [(0, primary.as_str()), (112, "would fence"), (0, "cold start"), (0, "LOG:")];
     for (line, (code, words)) in looks.lines().filter(|line| !line.is_empty()).zip(answers) {
         says(lab, standby, &alice(line), code, &[words])?;
     }
