@@ -9,7 +9,7 @@ use crate::policy::findings::cures::modify;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::pacemaker::Status;
 use crate::policy::overview::placement::{Influence, Kind};
-use crate::types::{Element, INFINITY, NodeName, Role, excerpt, for_shell, is_false, is_true, pacemaker_score};
+use crate::types::{Element, INFINITY, NodeName, Role, excerpt, for_shell, is_false, is_true, joined, pacemaker_score};
 
 /// An influence, and where it is.
 pub struct Suspect {
@@ -165,7 +165,15 @@ fn constraints<'a>(
             _ => continue,
         };
         let subject = if pattern.is_empty() { Vec::from_iter(named).join(", ") } else { excerpt(pattern) };
-        found.push(element(kind, format!("the constraint {id} ({subject})"), constraint));
+        // Such a rule may be a guard that works, such as one on `pingd`.
+        let tested = constraint.all("expression").into_iter().map(|it| it.get("attribute"));
+        let tested: BTreeSet<_> = tested.filter(|name| !name.is_empty() && !name.starts_with('#')).collect();
+        let rule = if tested.is_empty() {
+            String::new()
+        } else {
+            format!("; it tests the node attribute {}, so check that first", joined(&tested, " and "))
+        };
+        found.push(element(kind, format!("the constraint {id} ({subject}{rule})"), constraint));
     }
     found
 }
@@ -206,8 +214,11 @@ fn failures(cib: &Cib, status: &Status, resources: &BTreeSet<&str>) -> Vec<Suspe
     for state in cib.root.at("status/node_state") {
         let node = state.get("uname");
         let counted: BTreeSet<_> = state.all("nvpair").into_iter().filter_map(failed).collect();
-        for resource in counted.intersection(resources) {
-            let name = format!("the failures of {resource} on {node}");
+        let unfit: BTreeSet<_> =
+            state.all("lrm_resource").into_iter().filter(|it| is_unfit(it)).map(|it| it.get("id")).collect();
+        for resource in counted.union(&unfit).filter(|id| resources.contains(*id)) {
+            let repair = if unfit.contains(resource) { " (install or configure it there first)" } else { "" };
+            let name = format!("the failures of {resource} on {node}{repair}");
             let removal = format!("crm_resource --cleanup -r {} --node {}", for_shell(resource), for_shell(node));
             let runs_there = |host: &Option<NodeName>| host.as_ref().is_some_and(|host| host.as_str() == node);
             let is_active = status.others.iter().any(|(id, host)| id == resource && runs_there(host));
@@ -216,6 +227,12 @@ fn failures(cib: &Cib, status: &Status, resources: &BTreeSet<&str>) -> Vec<Suspe
         }
     }
     found
+}
+
+/// Whether a resource's history on a node has "invalid parameter", "insufficient privileges", "not installed" or "not
+/// configured". That bans it there, and as the answer to a probe leaves no fail count.
+fn is_unfit(history: &Element) -> bool {
+    history.children.iter().any(|result| ["2", "4", "5", "6"].contains(&result.get("rc-code")))
 }
 
 /// The resource of an attribute `fail-count-<resource>#<action>_<interval>`.

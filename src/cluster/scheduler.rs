@@ -2,6 +2,8 @@
 //!
 //! Both tools get a copy, so they describe the same moment, wait for no daemon, and can be asked "what if".
 
+use std::collections::BTreeMap;
+
 use super::cib::{Cib, role};
 use super::{Cluster, ClusterError, bounded, members, scores, state};
 use crate::policy::election::scores::Scores;
@@ -92,17 +94,47 @@ fn simulate(cib: &Cib, mode: &str, limit: Deadline) -> Result<(Element, MemoryFi
 
 /// A copy of the CIB with these promotion scores, and with or without quorum.
 pub fn supposing(cib: &Cib, cluster: &Cluster, scores: &Scores, has_quorum: bool) -> Cib {
-    let (name, mut score) = (scores::score_name(cluster), None);
+    let scores = scores.iter().map(|(node, score)| (node, score.to_string())).collect();
+    having(cib, &scores::score_name(cluster), &scores).edited(&mut |element| {
+        if element.tag == "cib" {
+            element.set("have-quorum", if has_quorum { "1" } else { "0" });
+        }
+    })
+}
+
+/// A copy of the CIB in which these nodes have these values of a transient attribute.
+pub fn having(cib: &Cib, name: &str, values: &BTreeMap<&NodeName, String>) -> Cib {
+    let mut value = None;
     // The status comes last, and a node's sets of attributes come after its `node_state`.
-    cib.edited(&mut |element| match (element.tag.as_str(), score) {
-        ("cib", _) => element.set("have-quorum", if has_quorum { "1" } else { "0" }),
-        ("node_state", _) => score = element.get("uname").parse().ok().and_then(|node| scores.get(&node)),
-        ("instance_attributes", Some(score)) => {
-            let (id, value) = (format!("{}-{name}", element.get("id")), score.to_string());
+    cib.edited(&mut |element| match (element.tag.as_str(), value) {
+        ("node_state", _) => {
+            value = values.iter().find(|(node, _)| node.as_str() == element.get("uname")).map(|it| it.1)
+        }
+        ("instance_attributes", Some(value)) => {
+            let id = format!("{}-{name}", element.get("id"));
             element.children.retain(|pair| pair.get("name") != name);
-            element.children.push(Element::new("nvpair", &[("id", &id), ("name", &name), ("value", &value)]));
+            element.children.push(Element::new("nvpair", &[("id", &id), ("name", name), ("value", value)]));
         }
         _ => {}
+    })
+}
+
+/// A copy of the CIB in which this node is online, not in standby mode, and has no failures.
+pub fn having_returned(cib: &Cib, node: &NodeName) -> Cib {
+    cib.edited(&mut |element| {
+        if element.get("uname") != node.as_str() {
+            return;
+        }
+        element.edit(&mut |it| it.children.retain(|pair| pair.get("name") != "standby"));
+        if element.tag == "node_state" {
+            for (name, value) in [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")] {
+                element.set(name, value);
+            }
+            let id = element.get("id").to_owned();
+            let attributes = Element::new("instance_attributes", &[("id", &format!("status-{id}"))]);
+            element.children.retain(|child| child.tag != "transient_attributes");
+            element.children.push(Element::new("transient_attributes", &[("id", &id)]).with(attributes));
+        }
     })
 }
 

@@ -29,7 +29,7 @@ pub fn begin_showing(cluster: &Cluster, words: Option<&str>) -> Result<Running, 
     attributes::begin_setting_text(cluster, &STATE, words, None)
 }
 
-pub(super) fn state_name(cluster: &Cluster) -> String {
+pub fn state_name(cluster: &Cluster) -> String {
     STATE.name(&cluster.resource)
 }
 

@@ -58,7 +58,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
     if let Some(status) = &status {
         let obstacles = placement::obstacles(&snapshot.cib, &resource.definition, status, invocation.deadline(15));
         for (node, obstacle) in obstacles.unwrap_or_default() {
-            let (words, removal) = (obstacle.in_words(node.as_str()), obstacle.removal());
+            let (words, removal) = (obstacle.in_words(node.as_str()), obstacle.removal("pgbaton"));
             complain(&format!("a switchover will be refused: {words}; to end that: {removal}"));
         }
     }

@@ -54,7 +54,9 @@ impl Plan {
         let (to, until, cib) = (target.name.clone(), (now() + lifetime).into(), &context.snapshot.cib);
         let preference = Preference::new(cib, &context.definition.clone, &to, until);
         let trials = Trials::of(cib, &context.definition, &before.status);
-        let steps = context.look(15, |limit| trials.examine(&to, limit))?.map_err(|it| refusal(&it, &to))?;
+        let steps = context
+            .look(15, |limit| trials.examine(&to, limit))?
+            .map_err(|it| refusal(&it, &to, &context.program()))?;
         // The colocation of a site's address is not mandatory, so a leftover move outweighs it.
         let follows = |id: &String| {
             before.dependents().contains(&(id, Some(&to)))
@@ -174,13 +176,13 @@ impl Plan {
     }
 }
 
-fn refusal(obstacle: &Obstacle, to: &NodeName) -> Error {
+fn refusal(obstacle: &Obstacle, to: &NodeName, program: &str) -> Error {
     let words = obstacle.in_words(to.as_str());
     refused_unchanged(match obstacle.objection {
         Objection::Busy(_) => format!("{words}; next: crm_resource --wait"),
         _ if obstacle.causes.is_empty() => {
             format!("{words}, even without the constraints and defaults; see crm_mon -1rfL")
         }
-        _ => format!("{words} [placement]; next: {}", obstacle.removal()),
+        _ => format!("{words} [placement]; next: {}", obstacle.removal(program)),
     })
 }

@@ -83,7 +83,10 @@ pub(super) fn placement(facts: &ClusterFacts, findings: &mut FindingList) -> Che
         let alike = obstacles.iter().filter(|(_, other)| other == obstacle).map(|(node, _)| node);
         let is_meant = obstacle.causes.iter().all(|cause| cause.kind == Kind::OwnLocation);
         let grade = if is_meant { Grade::Note } else { Grade::Warning };
-        findings.add(grade, obstacle.in_words(&listed(alike, " or "))).about(node).cure(obstacle.removal());
+        findings
+            .add(grade, obstacle.in_words(&listed(alike, " or ")))
+            .about(node)
+            .cure(obstacle.removal(&facts.program));
     }
     Ok(())
 }

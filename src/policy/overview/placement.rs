@@ -4,7 +4,7 @@
 //! [`blame`] finds the few without which the move works.
 
 use super::definition::Definition;
-use super::pacemaker::Planned;
+use super::pacemaker::{Planned, in_words};
 use crate::types::{NodeName, joined};
 
 /// What is wrong with a move of the primary.
@@ -17,6 +17,8 @@ pub enum Objection {
     Step(Planned),
     /// Clients would be interrupted a second time, for a move to this node.
     MovesOn(String),
+    /// The node has no standby now. Once it has one, Pacemaker would move the primary there unasked.
+    DrawsBack,
 }
 
 /// Something in the CIB that may keep the primary from a node, or draw it there.
@@ -49,6 +51,8 @@ pub struct Obstacle {
     pub objection: Objection,
     /// Without them the move works. Empty if no influence explains the objection.
     pub causes: Vec<Influence>,
+    /// What Pacemaker would do as soon as they are removed.
+    pub set_off: Vec<Planned>,
 }
 
 impl Obstacle {
@@ -59,16 +63,29 @@ impl Obstacle {
             Objection::NotPromoted => format!("Pacemaker would not promote {nodes}"),
             Objection::Step(step) => format!("to promote {nodes}, Pacemaker would also {step}"),
             Objection::MovesOn(next) => format!("after promoting {nodes}, Pacemaker would move the primary to {next}"),
+            Objection::DrawsBack => format!("Pacemaker would move the primary to {nodes} when that node is back"),
         };
-        if self.causes.is_empty() { effect } else { format!("{effect}, because of {}", self.names()) }
+        match (&self.causes[..], &self.set_off[..]) {
+            ([], _) => effect,
+            (_, []) => format!("{effect}, because of {}", self.names()),
+            (_, steps) => {
+                format!("{effect}, because of {}; without that it would at once {}", self.names(), in_words(steps))
+            }
+        }
     }
 
     pub fn names(&self) -> String {
         joined(self.causes.iter().map(|cause| &cause.name), " and ")
     }
 
-    pub fn removal(&self) -> String {
-        joined(self.causes.iter().map(|cause| &cause.removal), " && ")
+    /// If the removal sets off a promotion, `resume` gets to check what that would destroy. `program` is pgbaton's name.
+    pub fn removal(&self, program: &str) -> String {
+        let removal = joined(self.causes.iter().map(|cause| &cause.removal), " && ");
+        if self.set_off.iter().any(|step| step.ends_promoted) {
+            format!("{program} pause --yes && {removal} && {program} resume --yes")
+        } else {
+            removal
+        }
     }
 }
 
@@ -160,6 +177,18 @@ mod tests {
         let recovery = [step("recover", "pgsql", "srv3")];
         assert_eq!(judge(&recovery, &recovery), Some(Objection::Busy(recovery[0].clone())));
         assert_eq!(objection(&changed(&[]).definition, &[], &[], &node("srv2")), Some(Objection::NotPromoted));
+    }
+
+    #[test]
+    fn a_removal_that_moves_the_primary_is_checked_by_resume() {
+        let cause = Influence { kind: Kind::Leftover, name: "the ban".to_owned(), removal: "unban".to_owned() };
+        let with =
+            |step| Obstacle { objection: Objection::NotPromoted, causes: vec![cause.clone()], set_off: vec![step] };
+        let (harmless, promotion) = (step("move", "web", "srv2"), step("promote", "pgsql", "srv2"));
+        assert_eq!(with(harmless).removal("pgbaton"), "unban");
+        let moving = with(Planned { ends_promoted: true, ..promotion });
+        assert_eq!(moving.removal("pgbaton"), "pgbaton pause --yes && unban && pgbaton resume --yes");
+        assert!(moving.in_words("srv2").ends_with("the ban; without that it would at once promote pgsql on srv2"));
     }
 
     fn blamed(count: usize, works: fn(&[usize]) -> bool) -> (Vec<usize>, usize) {

@@ -726,6 +726,8 @@ pub(crate) const ALL: &[Scenario] = &[
     in_shared_cluster("commands_in_a_shared_cluster", shared_cluster::commands),
     in_shared_cluster("unasked_move_in_a_shared_cluster", shared_cluster::unasked_move),
     in_shared_cluster("switchover_beside_a_banned_node", shared_cluster::beside_a_banned_node),
+    in_shared_cluster("advice_that_moves_the_primary", shared_cluster::advice_is_safe),
+    in_shared_cluster("service_is_not_installed", shared_cluster::service_is_not_installed),
     in_shared_cluster("looking_without_root", shared_cluster::looking_without_root),
     on_bare_machines("ipv6_address", ipv6_address::from_creation_to_a_switchover),
     on_these_machines("two_nodes_from_creation_to_three", two_nodes::without_a_device, fencing::create::THREE),

@@ -197,6 +197,45 @@ pub(super) fn beside_a_banned_node(lab: &Lab) -> Verdict {
     lab.clear_moves()
 }
 
+/// What would draw the primary back is named while the node is away. Advice that moves the primary loses no data.
+pub(super) fn advice_is_safe(lab: &Lab) -> Verdict {
+    let [primary, next, _] = &lab.cast()?;
+    let likes = format!("<rsc_location id='left' rsc='shop' node='{next}' score='5000'/>");
+    lab.expect(primary, &format!("pgbaton node drain {next} --yes >&2; {FUNCTIONS}\nconstraint \"{likes}\""), &[0])?;
+    let status = "pgbaton status --timeout 20";
+    says(lab, primary, status, 1, &[&format!("primary to {next} when that node is back"), "the constraint left"])?;
+    let ban = format!("crm_resource --ban -r shop-files --node {next} >&2");
+    lab.expect(primary, &format!("{ban}; pgbaton node return {next} --yes >&2"), &[0])?;
+    lab.sql(primary, "create unlogged table cache as select 1 as n")?;
+    lab.wait_until_idle()?;
+    let issues = typed_status(lab, primary)?["issues"].clone();
+    let is_for_ban = |command: &&str| command.contains("cli-ban-shop-files");
+    let advice = issues.as_array().into_iter().flatten().filter_map(|it| it["command"].as_str()).find(is_for_ban);
+    let Some(advice) = advice else { return unexpected(format!("no advice removes the ban: {issues}")) };
+    says(lab, primary, advice, 107, &["unlogged"])?;
+    lab.sql(primary, "drop table cache")?;
+    says(lab, primary, "pgbaton resume --yes", 0, &[])?;
+    lab.wait_for_primary_on(next)?;
+    lab.type_in(primary, TIDY_UP)?;
+    lab.wait_for_full_strength().map(drop)
+}
+
+/// A service that cannot run on a node is named, and not its colocation.
+pub(super) fn service_is_not_installed(lab: &Lab) -> Verdict {
+    let [primary, next, _] = &lab.cast()?;
+    let agent = "/usr/lib/ocf/resource.d/pacemaker/Dummy";
+    let probe = format!("crm_resource --refresh -r shop --node {next} >&2; sleep 2; crm_resource --wait");
+    lab.expect_failures_of("shop-files", "probe");
+    lab.expect_failures_of("shop-server", "probe");
+    lab.expect(next, &format!("mv {agent} {agent}.away; {probe}"), &[0])?;
+    let refusal = typed(lab, primary, &format!("switchover --yes --to {next}"))?;
+    let refusal = refusal["message"].as_str().unwrap_or_default();
+    assert_says(refusal, &[&format!("the failures of shop-files on {next} (install")])?;
+    lab.expect(next, &format!("mv {agent}.away {agent}"), &[0])?;
+    follow_advice(lab, primary, refusal)?;
+    says(lab, primary, &format!("pgbaton switchover --yes --to {next}"), 0, &[])
+}
+
 /// The manual's recipe lets a database administrator look, and change nothing.
 pub(super) fn looking_without_root(lab: &Lab) -> Verdict {
     const PAGE: &str = include_str!("../../../../docs/status.md");
