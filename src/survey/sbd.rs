@@ -20,7 +20,7 @@ pub fn configuration() -> Known<Pairs> {
 }
 
 /// Lines like `NAME="value"`, as in an `EnvironmentFile` of systemd. Only a whole line is a comment there.
-pub(super) fn variables(text: &str) -> Pairs {
+pub fn variables(text: &str) -> Pairs {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', ';']));
     let text = lines.collect::<Vec<_>>().join("\n").replace("\\\n", "");
     let pairs = text.lines().filter_map(|line| line.split_once('='));

@@ -12,7 +12,7 @@ use nix::unistd::{Uid, User};
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Beside pgbaton's own. `TZ` says what a typed time means, and a large CIB needs `PCMK_ipc_buffer` before Pacemaker 3.
-const KEPT: [&str; 5] = ["NO_COLOR", "SUDO_USER", "SSH_AUTH_SOCK", "TZ", "PCMK_ipc_buffer"];
+const KEPT: [&str; 6] = ["NO_COLOR", "SUDO_USER", "SSH_AUTH_SOCK", "KRB5CCNAME", "TZ", "PCMK_ipc_buffer"];
 
 /// The variables that were taken away, for a program of the caller's own choice, such as the editor.
 #[derive(Debug, Default)]

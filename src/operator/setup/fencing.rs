@@ -14,7 +14,8 @@ use crate::policy::report::secrets::is_secret;
 use crate::policy::setup::corosync;
 use crate::policy::setup::fence_timeouts::{REBOOT_TIMEOUT, SLOW_MONITOR, is_slow, reboot_timeout};
 use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, detection, missing_levels};
-use crate::sys::{Deadline, Program};
+use crate::survey::sbd::variables;
+use crate::sys::{Deadline, Program, read_text};
 use crate::types::Element;
 use crate::types::{NodeName, excerpt, is_true, joined, listed};
 
@@ -345,7 +346,8 @@ impl NewDevices {
             let secret = self.password.as_ref().map(|it| it.text.as_str());
             let limit =
                 if is_slow(&self.agent) { Deadline::after(Duration::from_secs(SLOW_MONITOR.into())) } else { soon() };
-            let monitor = Call::in_path(&self.agent).secret_input(secret, |_| input.clone()).until(limit);
+            let agent = Call::in_path(&self.agent).with_variables(pacemakers_variables());
+            let monitor = agent.secret_input(secret, |_| input.clone()).until(limit);
             if let Err(why) = monitor.execute(runner.out) {
                 runner.invocation.refuse_if_interrupted()?;
                 return Err(refused(format!(
@@ -379,6 +381,12 @@ impl NewDevices {
         }
         runner.run(&title, resources::add().secret_input(encrypted.as_deref(), |it| self.addition(it).xml()))
     }
+}
+
+/// What Pacemaker passes on to its fence agents, such as a proxy.
+fn pacemakers_variables() -> Pairs {
+    let texts = ["/etc/sysconfig/pacemaker", "/etc/default/pacemaker"].into_iter().filter_map(|it| read_text(it).ok());
+    texts.flat_map(|text| variables(&text)).collect()
 }
 
 #[cfg(test)]

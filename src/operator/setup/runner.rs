@@ -18,6 +18,7 @@ use crate::operator::one_at_a_time;
 use crate::operator::one_at_a_time::Repeated;
 use crate::operator::output::{Output, Tone};
 use crate::operator::turn::Reach;
+use crate::policy::overview::definition::Pairs;
 use crate::policy::rejoin::speed::{Copied, Meter};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, since_boot, sync_filesystem_of};
@@ -38,6 +39,7 @@ pub(super) struct Call {
     /// More arguments, which would only clutter the printed command.
     unprinted: Vec<String>,
     owner: Option<Owner>,
+    variables: Pairs,
     input: String,
     shown_input: String,
     secret: Option<String>,
@@ -75,6 +77,10 @@ impl Call {
     /// For a `psql`, which takes the last `-d`.
     pub(super) fn in_session(self, session: &Conninfo) -> Self {
         Call { unprinted: vec!["-d".to_owned(), session.expose().to_owned()], ..self }
+    }
+
+    pub(super) fn with_variables(self, variables: Pairs) -> Self {
+        Call { variables, ..self }
     }
 
     pub(super) fn input(self, text: &str) -> Self {
@@ -135,6 +141,7 @@ impl Call {
             Some(owner) => Program::new(&self.words[0]).owned_by(owner),
             None => Program::in_path(&self.words[0]),
         };
+        let program = self.variables.iter().fold(program, |program, (name, value)| program.variable(name, value));
         let input = MemoryFile::with(&self.input)?;
         let stdin = File::open(input.path())?;
         let stdout = File::options().append(true).open(output.path())?;
