@@ -1,24 +1,26 @@
 //! `pgbaton node prepare`: all that has to be done on a node itself.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::copy_command::{CopyCommand, DEFAULT_ROLE};
 use super::fetching::Fetching;
 use super::machine::{Machine, plain_name};
 use super::manager::Manager;
 use super::runner::{Consent, Runner, soon};
-use super::server::{Location, Server};
+use super::server::{Location, Server, for_passfile, passfile_key};
 use super::source::{Login, Source};
 use super::{copy, first, secrets, tls};
 use crate::cluster::address;
 use crate::cluster::cib::Cib;
-use crate::instance::installation::not_installed;
+use crate::instance::Instance;
+use crate::instance::installation::{self, not_installed};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::invocation::Invocation;
 use crate::operator::options::absolute;
 use crate::operator::turn::Reach;
+use crate::parameters::Parameters;
 use crate::policy::overview::facts::Overview;
 use crate::policy::setup::admission::OWN_NETWORKS;
 use crate::policy::setup::configuration::Encryption;
@@ -85,11 +87,12 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
                 Exit::Usage.because("give --address or --no-address on the first node, and --from on the others")
             );
         }
-        if let Some(resource) = running_resource(invocation, arguments) {
-            return Ok(format!(
-                "Pacemaker manages this node's instance of {resource} already; nothing was changed. For another \
-                 certificate or password, see pgbaton-tls(7)."
-            ));
+        if let Some((resource, parameters)) = running_resource(invocation, arguments) {
+            let managed = format!("Pacemaker manages this node's instance of {resource} already");
+            return match unapplied(invocation, arguments, &resource, &parameters)? {
+                Some(what) => Err(refused(format!("{managed}, with {what}"))),
+                None => Ok(format!("{managed}; nothing was changed.")),
+            };
         }
         match &arguments.from {
             Some(host) => prepare_copy(runner, arguments, host.as_str()),
@@ -99,7 +102,7 @@ pub(super) fn run(invocation: &Invocation, arguments: &Arguments) -> Outcome {
 }
 
 /// The resource that runs here, if these arguments have prepared the node for it.
-fn running_resource(invocation: &Invocation, arguments: &Arguments) -> Option<String> {
+fn running_resource(invocation: &Invocation, arguments: &Arguments) -> Option<(String, Parameters)> {
     let cib = Cib::query(soon()).ok()?;
     let is_meant = |id: &&str| {
         let Ok(context) = Context::to_look(&invocation.for_resource(id), soon()) else { return false };
@@ -118,7 +121,33 @@ fn running_resource(invocation: &Invocation, arguments: &Arguments) -> Option<St
         let runs_here = status.members.iter().any(|it| Some(&it.name) == here && it.role.is_some());
         is_that_instance && arguments.address.is_none_or(has_address) && runs_here
     };
-    cib.resources().into_iter().find(is_meant).map(str::to_owned)
+    let resource = cib.resources().into_iter().find(is_meant)?;
+    Some((resource.to_owned(), cib.definition(resource)?.parameters()))
+}
+
+/// What these arguments would have made otherwise, and how to change it now.
+fn unapplied(
+    invocation: &Invocation,
+    arguments: &Arguments,
+    resource: &str,
+    parameters: &Parameters,
+) -> Result<Option<&'static str>, Error> {
+    let instance = &Instance::new(parameters, resource);
+    let owner = instance.owner().map_err(|error| refused(error.to_string()))?;
+    let port = parameters.pgport().unwrap_or(arguments.port);
+    let text = |path: &Path| installation::read(instance, path).map(String::from_utf8_lossy_owned).map_err(refused);
+    let password = secrets::REPLICATION.is_given().then(|| secrets::REPLICATION.read(invocation)).transpose()?;
+    let (key, passfile) = (passfile_key(port, &arguments.role), text(&owner.home().join(".pgpass"))?);
+    let stored = passfile.lines().find_map(|line| line.strip_prefix(&key));
+    if stored.is_none() || password.is_some_and(|password| stored != Some(&for_passfile(&password))) {
+        return Ok(Some("another replication role or password; pgbaton-tls(7) tells how to change the password"));
+    }
+    if !arguments.tls.is_installed(instance, &owner, port) {
+        return Ok(Some("another certificate; pgbaton-tls(7) tells how to renew it"));
+    }
+    let rules = text(&parameters.config_file().with_file_name("pg_hba.conf"))?;
+    let is_admitted = |network: &String| rules.split_whitespace().any(|word| word == network);
+    Ok((!arguments.network.iter().all(is_admitted)).then_some("other networks; add a rule with pgbaton hba add"))
 }
 
 fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error> {

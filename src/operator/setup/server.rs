@@ -289,8 +289,8 @@ impl Server {
 
     /// The first line that matches counts.
     pub(super) fn store_password(&self, runner: &Runner, port: u16, role: &str, password: &str) -> Result<(), Error> {
-        let key = format!("*:{port}:*:{role}:");
-        let line = format!("{key}{}\n", password.replace('\\', r"\\").replace(':', r"\:"));
+        let key = passfile_key(port, role);
+        let line = format!("{key}{}\n", for_passfile(password));
         let new = |before: &[u8]| [line.into_bytes(), without_lines(before, &[&key])].concat();
         self.edit(runner, &self.owner.home().join(".pgpass"), &format!("{key}{HIDDEN}"), new)
     }
@@ -311,6 +311,15 @@ pub(super) fn restart_around(server: &Server, runner: &Runner, title: &str, call
     runner.run("start the server", start)?;
     server.await_connections(runner);
     worked
+}
+
+/// The line of a passfile up to its password.
+pub(super) fn passfile_key(port: u16, role: &str) -> String {
+    format!("*:{port}:*:{role}:")
+}
+
+pub(super) fn for_passfile(password: &str) -> String {
+    password.replace('\\', r"\\").replace(':', r"\:")
 }
 
 /// One of its files, read as the system user. A missing file is empty.

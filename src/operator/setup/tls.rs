@@ -11,6 +11,7 @@ use super::files;
 use super::runner::{Call, Runner, soon};
 use super::server::Server;
 use crate::instance::prepared::{self_signed_files, tls_directory};
+use crate::instance::{Instance, installation};
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::TLS_FILES;
 use crate::sys::{Owner, Program, read_untrusted, write_new};
@@ -74,6 +75,15 @@ pub(super) struct Identity {
 }
 
 impl Files {
+    /// Whether the node has the files that are given, if any are.
+    pub(super) fn is_installed(&self, instance: &Instance, owner: &Owner, port: u16) -> bool {
+        let mut pairs = [&self.tls_cert, &self.tls_key, &self.tls_ca].into_iter().flatten().zip(TLS_FILES);
+        pairs.all(|(given, name)| {
+            let installed = installation::read(instance, &tls_directory(owner.home(), port).join(name)).ok();
+            read_untrusted(given, owner, LARGEST, soon()).is_ok_and(|given| Some(given) == installed)
+        })
+    }
+
     pub(super) fn stage(&self, owner: &Owner) -> Result<Option<Identity>, Error> {
         let (Some(certificate), Some(key), Some(authority)) = (&self.tls_cert, &self.tls_key, &self.tls_ca) else {
             return Ok(None);

@@ -144,6 +144,8 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
     install_packages(&only(five, &FIVE[3..]), "postgresql pcs")?;
     says(five, "srv1", &format!("pgbaton node add srv4 {FENCE}"), 107, &["no finished copy"])?;
     says(five, "srv2", "pgbaton node prepare --from srv1 --yes", 0, &["Pacemaker manages", "nothing was changed"])?;
+    let renewed = "PGBATON_REPLICATION_PASSWORD=new pgbaton node prepare --from srv1 --yes";
+    says(five, "srv2", renewed, 107, &["another replication role or password"])?;
     type_in(five, add, "")?;
     five.wait_until_all_in_sync(Rule::Any(1))?;
     assert_is_well(five)?;
