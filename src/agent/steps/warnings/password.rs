@@ -53,6 +53,8 @@ pub(super) fn try_login(
     let is_delayed = replays_late(session, deadline).ok()?;
     let when_hidden = (is_delayed || version == PasswordVersion::Hidden).then_some(IN_ANY_CASE);
     let (refused_role, pause) = match route.ask(instance, &[kind], &["SHOW port".to_owned()], deadline) {
+        // A passfile may have a line for each other node, and none for the primary's own address.
+        Err(why) if why.kind == NoPassword && role == Role::Primary => (None, when_hidden),
         Err(why) if matches!(why.kind, WrongPassword | NoPassword) => (Some(user), Some(AGAIN)),
         Err(why) if why.kind != NoHbaEntry => (notes.refused_role.take().filter(|_| tried == notes.tried), Some(AGAIN)),
         // The rules for the primary's own address need not admit the role.
