@@ -200,9 +200,11 @@ fn show_differences(context: &Context, settings: &SharedSettings) -> Outcome {
     for (number, (name, value)) in settings.values().iter().enumerate() {
         for (node, why) in effects.iter().filter_map(|(node, effect)| Some((node, effect.deviation(name)?))) {
             let answer = answers.iter().find(|(asked, _)| asked == node).and_then(|(_, it)| it.as_ref().ok());
-            let has = answer.and_then(|it| it.text(name));
+            let source = answer.and_then(|it| it.text(&format!("source_{number}")));
+            // This session has its own timeouts, which say nothing about the server's.
+            let has = answer.and_then(|it| it.text(name)).filter(|_| source != Some("client"));
             let is_overridden = effects.iter().any(|(of, effect)| of == node && effect.overrides(name));
-            if let Some(source) = answer.and_then(|it| it.text(&format!("source_{number}"))).filter(|_| is_overridden) {
+            if let Some(source) = source.filter(|_| is_overridden) {
                 sources.push(format!("{node} takes {name} from {source}"));
             }
             let cells = [Some(name.as_str()), Some(value), Some(node.as_str()), has, Some(why)];
