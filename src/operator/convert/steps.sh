@@ -11,7 +11,8 @@ expect_no_standby_names() {
 
 # A constraint keeps the database off these nodes, so they need no PostgreSQL.
 only_votes() {
-    printf '%s\n' "$@" | grep -qxF "$(crm_node --name)" && echo "This node runs no instance; nothing to check."
+    printf '%s\n' "$@" | grep -qxF "$(crm_node --name)" &&
+        echo "This node runs no instance; nothing to check."
 }
 
 # PAF's promotion scores are permanent, and would count whenever pgbaton withholds its own.
