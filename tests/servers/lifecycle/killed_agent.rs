@@ -10,10 +10,18 @@ use crate::support::transition::Promotion;
 /// Moments after the action's begin, in milliseconds: an action takes some tenths of a second.
 const MOMENTS: [u64; 10] = [0, 3, 8, 15, 30, 60, 100, 150, 250, 400];
 
+/// Two at a time. Each has a server and an agent that polls, and twenty of them starve two cores for longer than an
+/// action may take.
+fn at_each_moment(test: impl Fn(&u64) + Sync) {
+    for moments in MOMENTS.chunks(2) {
+        at_once(moments, &test);
+    }
+}
+
 #[test]
 #[ignore = "long"]
 fn a_start_that_was_killed() {
-    at_once(&MOMENTS, |ms| {
+    at_each_moment(|ms| {
         let node = Cluster::new().node("srv1");
         node.run_as_primary();
         node.crash();
@@ -28,7 +36,7 @@ fn a_start_that_was_killed() {
 #[test]
 #[ignore = "long"]
 fn a_stop_that_was_killed() {
-    at_once(&MOMENTS, |ms| {
+    at_each_moment(|ms| {
         let node = Cluster::new().node("srv1");
         node.run_as_primary();
         let flight = node.call("stop").spawn();
@@ -41,7 +49,7 @@ fn a_stop_that_was_killed() {
 
 #[test]
 fn a_demote_that_was_killed() {
-    at_once(&MOMENTS, |ms| {
+    at_each_moment(|ms| {
         let node = Cluster::new().node("srv1");
         node.run_as_primary();
         let flight = node.call("demote").spawn();
@@ -56,7 +64,7 @@ fn a_demote_that_was_killed() {
 
 #[test]
 fn a_promote_that_was_killed() {
-    at_once(&MOMENTS, |ms| {
+    at_each_moment(|ms| {
         let node = Cluster::new().node("srv1");
         node.run_as_standby();
         let promotion = Promotion::new(&node, &["srv1"]);
