@@ -56,7 +56,8 @@ pcs resource update pgsql rejoin=clone
 
 {parameters}## Operations
 
-These are the advised timeouts and intervals. [Setup](setup.md#the-pacemaker-resource) has a complete resource definition.
+These are the advised timeouts and intervals. [Setup](setup.md#the-pacemaker-resource) has a complete resource
+definition.
 
 | Action | Timeout | Interval | Role |
 |---|---|---|---|
