@@ -41,7 +41,7 @@ pub(crate) fn convert(before: &Lab) -> Verdict {
     }
     lab.expect(&node, "cibadmin --query --scope nodes | grep -E 'master-pgsql|data-status'", &[1])?;
     lab.expect(&primary, "pgbaton health primary", &[0])?;
-    lab.expect(&node, "pgbaton convert", &[105])?;
+    lab.expect(&node, "pgbaton convert", &[0])?;
     lab.remark(format!("longest pause while converting {} ms", client.stop()?.outage().as_millis()));
     switches_over_and_recovers(&lab, &node)
 }
