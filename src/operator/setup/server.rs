@@ -255,14 +255,13 @@ impl Server {
     ) -> Result<(), Error> {
         let before = installation::read(&self.instance, path).map_err(refused)?;
         let after = new(&before);
-        // Any variable may be a secret, such as a key of the archive. Debian's own file has only comments.
-        let is_environment = path.ends_with("environment");
+        // Any variable may be a secret, also one that is commented out. Only Debian's own comments stay as they are.
         let has_variables =
             after.split(|&byte| byte == b'\n').any(|line| !matches!(line.trim_ascii(), [] | [b'#', ..]));
-        let is_private = path.ends_with(".pgpass") || path.ends_with("server.key") || (is_environment && has_variables);
+        let is_own_environment = path.ends_with("environment") && (has_variables || after != before);
+        let is_private = path.ends_with(".pgpass") || path.ends_with("server.key") || is_own_environment;
         let most = match path {
             _ if is_private => 0o600,
-            _ if is_environment => 0o644,
             // Debian's `psql` reads it, whoever runs that.
             _ if path == self.paths.config && !has_secrets(&after) => 0o644,
             _ => 0o640,

@@ -106,11 +106,11 @@ pub fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Result<Co
 }
 
 /// Whether a line of a configuration file may hold a password or a key. A command takes them in any form, and so may
-/// the setting of an unknown extension.
+/// the setting of an unknown extension. A setting that is commented out counts too.
 pub fn has_secrets(file: &[u8]) -> bool {
     const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
     let text = String::from_utf8_lossy(file).to_lowercase();
-    let settings = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.starts_with("log_line_"));
+    let settings = text.lines().filter_map(without_comment_sign).filter(|line| !line.starts_with("log_line_"));
     let is_suspect = |value: &str| SIGNS.iter().any(|sign| value.contains(sign)) || passes_secret(value);
     let takes_anything = |name: &str| {
         let is_known = ["pg_stat_statements.", "auto_explain.", "pgbaton."].iter().any(|it| name.starts_with(it));
@@ -119,6 +119,14 @@ pub fn has_secrets(file: &[u8]) -> bool {
     settings.filter_map(|line| line.split_once('\'')).any(|(name, value)| {
         is_suspect(value) || (takes_anything(name.trim_matches([' ', '\t', '='])) && !value.starts_with('\''))
     })
+}
+
+/// `None` for a comment that is prose.
+fn without_comment_sign(line: &str) -> Option<&str> {
+    let Some(comment) = line.trim_start().strip_prefix('#') else { return Some(line) };
+    let setting = comment.trim_start_matches(['#', ' ', '\t']);
+    let (name, _) = setting.split_once('=')?;
+    name.trim_end().chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.')).then_some(setting)
 }
 
 /// Whether a command has an option or a variable with the name of a secret. A path with such a word is none.
@@ -211,8 +219,10 @@ mod tests {
         assert!(has_secrets(b"primary_conninfo = 'postgres://r:x@a'"));
         assert!(has_secrets(b"archive_command = 'curl -u a:b -T %p host'") && has_secrets(b"shop.licence='x'"));
         assert!(!has_secrets(b"archive_command = ''\npg_stat_statements.track = 'all'"));
+        assert!(has_secrets(b"#primary_conninfo = 'password=x'") && has_secrets(b" # # archive_command='put x'"));
+        assert!(!has_secrets(b"#archive_command = ''  # e.g. 'cp'\n# e.g. 'test ! -f x'\n#log_line_prefix = '%u@%d'"));
         assert!(!has_secrets(
-            b"#x = 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
+            b"# no 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
         ));
     }
 
