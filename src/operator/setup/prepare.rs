@@ -14,6 +14,7 @@ use super::{copy, first, secrets, tls};
 use crate::cluster::address;
 use crate::cluster::cib::Cib;
 use crate::instance::Instance;
+use crate::instance::files::settings;
 use crate::instance::installation::{self, not_installed};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome, refused};
@@ -145,7 +146,10 @@ fn unapplied(
     if !arguments.tls.is_installed(instance, &owner, port) {
         return Ok(Some("another certificate; pgbaton-tls(7) tells how to renew it"));
     }
-    let rules = text(&parameters.config_file().with_file_name("pg_hba.conf"))?;
+    if !arguments.tls.plain_text && settings::read_one(instance, "ssl", soon()).as_deref() == Some("off") {
+        return Ok(Some("TLS turned off; pgbaton-tls(7) tells how to turn it on, or give --plain-text"));
+    }
+    let (_, rules) = settings::hba_file(instance, soon()).unwrap_or_default();
     let is_admitted = |network: &String| rules.split_whitespace().any(|word| word == network);
     Ok((!arguments.network.iter().all(is_admitted)).then_some("other networks; add a rule with pgbaton hba add"))
 }

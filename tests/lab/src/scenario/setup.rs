@@ -146,7 +146,16 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
     says(five, "srv2", "pgbaton node prepare --from srv1 --yes", 0, &["Pacemaker manages", "nothing was changed"])?;
     let renewed = "PGBATON_REPLICATION_PASSWORD=new pgbaton node prepare --from srv1 --yes";
     says(five, "srv2", renewed, 107, &["another replication role or password"])?;
+    let etc = format!("/etc/postgresql/{}/main", five.plan.postgresql.major);
+    let without_tls = format!(
+        "echo ssl = off >{etc}/conf.d/z.conf; trap 'rm {etc}/conf.d/z.conf' EXIT; pgbaton node prepare --from srv1 --yes"
+    );
+    says(five, "srv2", &without_tls, 107, &["TLS turned off"])?;
+    says(five, "srv2", &format!("{without_tls} --plain-text"), 0, &["nothing was changed"])?;
+    says(five, "srv1", &format!("chmod 600 {etc}/environment; echo \"#KEY = 'old'\" >>{etc}/environment"), 0, &[])?;
     type_in(five, add, "")?;
+    let modes = format!("cd {etc}; grep KEY environment; stat -c '%n %a' environment postgresql.conf");
+    says(five, "srv4", &modes, 0, &["'old'", "environment 600", "postgresql.conf 644"])?;
     five.wait_until_all_in_sync(Rule::Any(1))?;
     assert_is_well(five)?;
     assert_no_password_shows(five)?;
