@@ -128,9 +128,7 @@ fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
     // A constraint that was added meanwhile may move a primary that is well.
     let is_well = |it: &&Member| !it.has_failed && overview.server(&it.name).is_some_and(|it| it.role == Role::Primary);
     if let Some(primary) = overview.leader().filter(is_well) {
-        let moves = |it: &&Planned| {
-            it.resource == context.definition.resource && it.ends_promoted && it.node != primary.name.as_str()
-        };
+        let moves = |it: &&Planned| it.promotes(&context.definition.resource) && it.node != primary.name.as_str();
         if let Some(next) = plan.iter().find(moves) {
             context.permit_successor(&named(&overview, &next.node)?.name, None)?;
         }

@@ -82,7 +82,7 @@ impl<'a> Trials<'a> {
         let stays = |cib: &Cib| {
             let returned = scheduler::supposing(&scheduler::having_returned(cib, node), &cluster, &scores, true);
             let plan = scheduler::plan(&returned, &[], deadline)?;
-            Ok(!plan.iter().any(|step| self.is_promotion(step) && step.node == node.as_str()))
+            Ok(!plan.iter().any(|step| step.promotes(&self.definition.resource) && step.node == node.as_str()))
         };
         if stays(&self.cib)? { Ok(None) } else { self.explain(Objection::DrawsBack, stays, deadline).map(Some) }
     }
@@ -115,10 +115,10 @@ impl<'a> Trials<'a> {
         let scored = scheduler::supposing(cib, cluster, &Scores::from([(to.clone(), Score::of_rank(0))]), true);
         let (mut steps, moved) = scheduler::outcome(&preference.in_copy(&scored, true), deadline)?;
         let mut next = None;
-        if steps.iter().any(|step| self.is_promotion(step) && step.node == to.as_str()) {
+        if steps.iter().any(|step| step.promotes(&definition.resource) && step.node == to.as_str()) {
             let afterwards = self.with_roles_swapped(&preference.in_copy(&moved, false), cluster, to);
             let later = scheduler::plan(&afterwards, &[], deadline)?;
-            next = later.iter().find(|step| self.is_promotion(step) && step.node != to.as_str()).cloned();
+            next = later.iter().find(|step| step.promotes(&definition.resource) && step.node != to.as_str()).cloned();
             // What follows the scores or the states stops or starts only now.
             let is_of_another = |step: &Planned| !["", &definition.resource].contains(&step.resource.as_str());
             let further: Vec<_> = later.into_iter().filter(|it| is_of_another(it) && !steps.contains(it)).collect();
@@ -141,9 +141,5 @@ impl<'a> Trials<'a> {
         }
         scores.insert(to.clone(), Score::PRIMARY);
         scheduler::having(&scheduler::supposing(cib, cluster, &scores, true), &state::state_name(cluster), &states)
-    }
-
-    fn is_promotion(&self, step: &Planned) -> bool {
-        step.resource == self.definition.resource && step.ends_promoted
     }
 }

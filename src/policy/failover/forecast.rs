@@ -141,8 +141,7 @@ impl<'a> Election<'a> {
     }
 
     fn pick(&self, plan: &[Planned]) -> Option<&NodeName> {
-        let is_promotion = |step: &&Planned| step.resource == self.overview.definition.resource && step.ends_promoted;
-        let step = plan.iter().filter(|step| !step.is_blocked).find(is_promotion)?;
+        let step = plan.iter().find(|step| !step.is_blocked && step.promotes(&self.overview.definition.resource))?;
         self.overview.status.member(&step.node).map(|member| &member.name)
     }
 

@@ -165,6 +165,13 @@ pub struct Planned {
     pub is_blocked: bool,
 }
 
+impl Planned {
+    /// Whether this primitive is promoted on the step's node afterwards.
+    pub fn promotes(&self, resource: &str) -> bool {
+        self.resource == resource && self.ends_promoted
+    }
+}
+
 impl fmt::Display for Planned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Planned { verb, resource, node, .. } = self;
