@@ -50,8 +50,7 @@ pub(super) const DUTIES: &[Duty] = &[
     Primary(ALWAYS, Other, Logs(|it| candidacy::note_here_as_primary(it.cx))),
     Primary(secs(10), Other, Logs(|it| archive::take_over_and_publish(it.cx, it.session, it.every))),
     Primary(ALWAYS, Other, Logs(|it| slots::maintain(it.cx, it.role, it.session))),
-    Primary(ALWAYS, Other, Logs(|it| promotion_history::enter_late(it.cx))),
-    Primary(ALWAYS, Other, Logs(|it| promotion_history::add_wait_for_address(it.cx))),
+    Primary(ALWAYS, Other, Logs(|it| promotion_history::complete_entry(it.cx))),
     Primary(ALWAYS, Other, Logs(|it| report::list_kept(it.cx))),
     // The last, because it waits for a site that is silent.
     Primary(secs(60), Other, Reports(|it| site::guard::two_writers(it.cx, it.every))),

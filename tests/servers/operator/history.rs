@@ -47,3 +47,18 @@ fn the_record_does_not_depend_on_the_ledger() {
     assert_eq!(ledger_after(|_, standby| standby.break_tool_when("cibadmin", "--modify*")), "");
     assert_eq!(ledger_after(|_, standby| fs::write(ledger_file(standby), "v2 later").unwrap()), "v2 later");
 }
+
+#[test]
+fn a_later_monitor_enters_what_the_first_could_not() {
+    let (cluster, primary, standby) = primary_and_standby();
+    primary.stop_fast();
+    cluster.attributes.lose_all_of("srv1");
+    standby.break_tool_when("cibadmin", "--modify*");
+    promote(&cluster, &standby, &["srv2"]);
+    assert!(cluster.attributes.record().contains(" srv2 1@0/0 2@") && !ledger_file(&standby).exists());
+
+    standby.mend_tools();
+    standby.call("monitor").run().expect_code(8);
+    let ledger = fs::read_to_string(ledger_file(&standby)).unwrap();
+    assert!(ledger.starts_with("2 srv2 "), "{ledger}");
+}

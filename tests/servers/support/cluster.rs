@@ -245,7 +245,7 @@ impl Cluster {
     pub(crate) fn install_tools(&self, node: &str) -> PathBuf {
         let store = self.home.path().join("store");
         let tools = self.home.path().join(node).join("tools");
-        fs::create_dir(&tools).unwrap();
+        fs::create_dir_all(&tools).unwrap();
         for (name, body) in [
             ("attrd_updater", ATTRD_UPDATER),
             ("cibadmin", CIBADMIN),

@@ -127,6 +127,10 @@ impl Node {
         fs::write(path, broken).unwrap();
     }
 
+    pub(crate) fn mend_tools(&self) {
+        self.cluster.install_tools(&self.name);
+    }
+
     /// From now on the agent's process group is killed at its `number`th call of a cluster tool, `before` that tool has done
     /// its work or after. Returns the file that counts the calls; removing it disarms this.
     pub(crate) fn kill_at_tool_call(&self, number: usize, before: bool) -> PathBuf {

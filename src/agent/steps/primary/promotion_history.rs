@@ -76,15 +76,21 @@ pub fn enter_with_record(cx: &Context, record: &Record, before: Option<&Record>,
     entered.is_ok()
 }
 
-/// For the later monitors. The first has little time for the history, and a busy machine may need more.
-pub fn enter_late(cx: &Context) {
-    let Some(Unentered { at_ms, before }) = cx.notes.load().history.unentered else { return };
+/// For the later monitors of a new primary: adds what its first monitor could not enter or know.
+pub fn complete_entry(cx: &Context) {
+    enter_late(cx);
+    add_wait_for_address(cx);
+}
+
+/// The first monitor has little time for the history, and a busy machine may need more. Until the record is written,
+/// [`enter_with_record`] is repeated instead.
+fn enter_late(cx: &Context) {
+    let HistoryNotes { unentered: Some(unentered), promoted_at_ms: None, .. } = cx.notes.load().history else { return };
+    let Unentered { at_ms, before } = unentered;
     let (at, before) = (Duration::from_millis(at_ms), before.and_then(|text| text.parse::<Record>().ok()));
     let deadline = cx.deadline().at_most(cx.deadline().remaining() / 3);
     let entered = record::read(cx.cluster(), deadline).and_then(|stored| match stored {
-        Some(Ok(record))
-            if Some(&record) != before.as_ref() && cx.node.name().is_ok_and(|own| own == record.primary) =>
-        {
+        Some(Ok(record)) if cx.node.name().is_ok_and(|own| own == record.primary) => {
             enter(cx, at, &record, before.as_ref(), deadline).map(|()| true)
         }
         _ => Ok(false),
@@ -120,9 +126,9 @@ fn enter(
     promotion_history::write_with_record(cx.cluster(), &found, &entry, record, deadline)
 }
 
-/// For the monitors after a switchover: adds the time that clients have waited for the address, and what has moved the
-/// primary if nobody has.
-pub fn add_wait_for_address(cx: &Context) {
+/// After a switchover: adds the time that clients have waited for the address, and what has moved the primary if nobody
+/// has.
+fn add_wait_for_address(cx: &Context) {
     let Some(since) = cx.notes.load().history.awaits_address_since else { return };
     let is_settled = amend(cx, since, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
         log::warn!("the promotion history may lack the time until the address had started: {error}");
