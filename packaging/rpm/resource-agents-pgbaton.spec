@@ -6,7 +6,7 @@
 %global _build_id_links none
 
 Name:           resource-agents-pgbaton
-Version:        0.5.0
+Version:        0.6.0
 Release:        1%{?dist}
 Summary:        Pacemaker resource agent for PostgreSQL streaming replication
 # The binary has its libraries linked in; THIRD-PARTY names them.
@@ -73,6 +73,9 @@ fi
 %{_datadir}/zsh/site-functions/_pgbaton
 
 %changelog
+* Sun Jan 10 2027 The pgbaton contributors <maintainers@pgbaton.example.org> - 0.6.0-1
+- New upstream release. CHANGELOG.md says what to know before an upgrade.
+
 * Tue Jan 05 2027 The pgbaton contributors <maintainers@pgbaton.example.org> - 0.5.0-1
 - New upstream release. CHANGELOG.md says what to know before an upgrade.
 
