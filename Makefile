@@ -217,10 +217,11 @@ man:
 	packaging/generate/man
 
 SITE_TOOLS = $(TARGET)/site-tools
+SITE_LIBRARIES = $(TARGET)/site-libraries
 .PHONY: site site-search
-site: $(SITE_TOOLS)/installed
+site: $(SITE_TOOLS)/installed $(SITE_LIBRARIES)/package-lock.json
 	rm -rf $(TARGET)/site
-	$(SITE_TOOLS)/bin/python packaging/site/build $(TARGET)/site
+	$(SITE_TOOLS)/bin/python packaging/site/build $(TARGET)/site $(SITE_LIBRARIES)/node_modules
 	$(SITE_TOOLS)/bin/python packaging/site/check-links $(TARGET)/site
 
 site-search: site
@@ -232,6 +233,13 @@ $(SITE_TOOLS)/installed: packaging/site/requirements.txt
 	python3 -m venv --clear $(SITE_TOOLS)
 	$(SITE_TOOLS)/bin/python -m pip install --quiet --no-deps --only-binary :all: --requirement $<
 	@touch $@
+
+# npm only fetches them; they run in the browser.
+.DELETE_ON_ERROR:
+$(SITE_LIBRARIES)/package-lock.json: packaging/site/package.json packaging/site/package-lock.json
+	@command -v npm >/dev/null || { $(APT_INSTALL) npm; }
+	$(INSTALL) -D -m 0644 -t $(@D) $^
+	npm ci --prefix $(@D) --ignore-scripts --no-audit --no-fund
 
 lab: lab-ready
 	$(LAB) up --install $(DEB) $(LAB_OPTIONS)
