@@ -23,7 +23,7 @@ Requires:       openssl
 %description
 The agent ocf:pgbaton:postgresql compares the WAL positions of the nodes
 before every promotion, and turns a failed primary back into a standby.
-Quorum, fencing and the virtual address stay with Pacemaker and Corosync.
+Quorum, fencing and the virtual IP stay with Pacemaker and Corosync.
 
 The command pgbaton shows the cluster, checks its setup and switches over.
 

@@ -258,7 +258,7 @@ impl Condition {
 
     /// A demoted primary whose start as a standby is deferred.
     pub fn awaiting_departure() -> Self {
-        Self::degraded_standby(Activity::Recovering, "it is started once the virtual address has left its node")
+        Self::degraded_standby(Activity::Recovering, "it is started once the virtual IP has left its node")
     }
 
     /// The last primary, while it stays down for its unlogged tables.

@@ -290,7 +290,7 @@ pub fn advice_on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Adv
     };
     Ok(only_host(&conninfo).filter(is_a_node).map(|host| {
         format!(
-            "primary_conninfo points only at {host}, even when another node is the primary; use the virtual address, \
+            "primary_conninfo points only at {host}, even when another node is the primary; use the virtual IP, \
              list all nodes, or set follow=promoted; pg_basebackup -R writes it to postgresql.auto.conf, which \
              overrides postgresql.conf"
         )

@@ -95,8 +95,7 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
     let mut resumer = Resumer::new(context, &Instance::new(&context.definition.parameters(), resource), pause);
     resumer.open_consoles();
     if let Err(why) = resumer.note_server() {
-        let text =
-            format!("clients will wait until Pacemaker is idle, since the virtual address gives no answer: {why}");
+        let text = format!("clients will wait until Pacemaker is idle, since the virtual IP gives no answer: {why}");
         context.out.labelled(Tone::Warning, "warn  ", &text);
     }
     if !cluster::pgbouncer::create(cluster, &resumer.pause, context.deadline(5))? {

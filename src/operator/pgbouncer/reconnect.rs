@@ -82,7 +82,7 @@ impl Visit<'_> {
         };
         while !has_arrived() {
             if !pace.step(deadline) {
-                return Err("the virtual address has not come to this node".to_owned());
+                return Err("the virtual IP has not come to this node".to_owned());
             }
         }
         let alive = address::local_backends(self.instance).ok_or("no primary answers on this node")?;

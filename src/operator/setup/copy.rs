@@ -153,7 +153,7 @@ impl Plan<'_> {
             && self.wish.site_address.is_none();
         let was_started_here = is_done && self.wish.site_address.is_some();
         Err(refused(if self.primary.is_standby && !leads_this_site {
-            format!("{host} is a standby; name the primary, or its virtual address")
+            format!("{host} is a standby; name the primary, or its virtual IP")
         } else if self.primary.is_synchronous && old.is_standby() && old.runs() && !was_started_here {
             format!("commits on {host} may wait for the standby here; make sure that they do not, and stop it first")
         } else if !has_configuration() {

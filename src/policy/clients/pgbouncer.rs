@@ -28,7 +28,7 @@ pub const DRAIN: Duration = Duration::from_secs(5);
 /// No command ends the wait after a failed login without dropping clients, so `server_login_retry` is lowered to this.
 pub const QUICK_RETRY: Duration = Duration::from_millis(125);
 
-const NO_ADDRESS: &str = "the parameter pgbouncer needs a virtual address that runs with the primary, and there is \
+const NO_ADDRESS: &str = "the parameter pgbouncer needs a virtual IP that runs with the primary, and there is \
     none; add one, or remove the parameter";
 
 /// Why no database can be told to be this cluster's, if these parts follow the primary and no IP address runs.
@@ -195,9 +195,9 @@ impl Pooler {
                 joined(moving, " or ")
             )
         } else if let Some((_, client)) = self.held_clients().find(uses_moving) {
-            format!("is reached through the virtual address, which moves ({client}); connect to a fixed address")
+            format!("is reached through the virtual IP, which moves ({client}); connect to a fixed address")
         } else if let Some((_, client)) = self.held_clients().find(|(_, client)| client.is_replication) {
-            format!("has a replication client, which no pause can hold ({client}); connect it to the virtual address")
+            format!("has a replication client, which no pause can hold ({client}); connect it to the virtual IP")
         } else {
             format!("uses session pooling{}; set pool_mode = transaction", self.session_pooling()?)
         };
@@ -350,7 +350,7 @@ mod tests {
             ("192.0.2.7", sessions, "session pooling for database ddl"),
             ("192.0.2.7", with(Client { has_session: true, ..Client::default() }), "session pooling"),
             ("192.0.2.7", with(Client { is_replication: true, ..Client::default() }), "a replication client"),
-            ("192.0.2.7", with(Client { to: Some(VIP), ..Client::default() }), "through the virtual address"),
+            ("192.0.2.7", with(Client { to: Some(VIP), ..Client::default() }), "through the virtual IP"),
         ] {
             assert!(pooler(host, &[database]).objection(&[], &[VIP]).unwrap().contains(words), "{words}");
         }

@@ -41,7 +41,7 @@ pub(super) fn not_listening(facts: &ClusterFacts, findings: &mut FindingList) ->
     let grade = if facts.addresses_of_database().contains(address) { Grade::Error } else { Grade::Warning };
     let cause = format!(
         "{name} does not listen on {address}, so neither clients nor standbys reach it there: its listen_addresses is \
-         '{}', and a server starts without the virtual address",
+         '{}', and a server starts without the virtual IP",
         excerpt(list)
     );
     findings.add(grade, cause).on(name).cure(cures::listen_everywhere_now(facts, name, Some(Role::Primary)));

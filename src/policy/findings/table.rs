@@ -129,7 +129,7 @@ pub static TABLE: &[Row] = &[
     issue_under(MAINTENANCE, "unmanaged", maintenance::of_resource).forbids(ANY_STEP),
     brief_issue("unmonitored", maintenance::of_monitor),
     // Each instance.
-    issue("not-listening", access::not_listening, "a primary that listens on its virtual address"),
+    issue("not-listening", access::not_listening, "a primary that listens on its virtual IP"),
     issue_under(REACHABLE, "unreachable", access::primary)
         .with(FirstOfNode)
         .forbids(&[Restart, Promote, StandIn])

@@ -174,7 +174,7 @@ pub fn complaint(parameters: &Parameters, nodes: &[NodeName]) -> Option<String> 
     Some(if endpoints.is_empty() {
         return None;
     } else if parameters.site_address.is_empty() {
-        "parameter other_site is set without site_address; set that to this site's virtual address".to_owned()
+        "parameter other_site is set without site_address; set that to this site's virtual IP".to_owned()
     } else if parameters.follow() != Ok(Follow::Promoted) {
         "parameter other_site needs follow=promoted; set that too".to_owned()
     } else if let Some(endpoint) = endpoints.iter().find(|it| own(&it.host) && it.port.is_none()) {

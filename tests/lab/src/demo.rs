@@ -37,7 +37,7 @@ pub(crate) fn show_sites(wish: &Wish) -> Result<()> {
 }
 
 fn sum_up(reports: &[(&str, Report)]) {
-    println!("\nWhat the client at the virtual address saw:");
+    println!("\nWhat the client at the virtual IP saw:");
     for (event, report) in reports {
         let (outage, missing) = (report.outage().as_millis(), report.missing.len());
         println!("  {event:15} outage {outage:>6} ms, acknowledged rows missing: {missing}");

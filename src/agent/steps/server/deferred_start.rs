@@ -47,7 +47,7 @@ pub fn planned_departure(cx: &Context) -> Option<Departure> {
     let cib = match Cib::query(cx.deadline().at_most(BRIEFLY)) {
         Ok(cib) => cib,
         Err(error) => {
-            log::warn!("{error}; the demoted server may admit clients of a virtual address");
+            log::warn!("{error}; the demoted server may admit clients of a virtual IP");
             return None;
         }
     };

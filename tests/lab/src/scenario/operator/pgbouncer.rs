@@ -233,7 +233,7 @@ pub(crate) fn refusals(lab: &Lab) -> Verdict {
 pub(crate) fn without_an_address(lab: &Lab) -> Verdict {
     let here = lab.a_standby()?;
     let _poolers = lab.pgbouncers(&here, [""])?;
-    assert_says(&lab.expect(&here, "pgbaton switchover --yes", &[107])?, &["needs a virtual address"])?;
+    assert_says(&lab.expect(&here, "pgbaton switchover --yes", &[107])?, &["needs a virtual IP"])?;
     lab.wait_for_grade(&here, &["pgbouncer"], "error")
 }
 
