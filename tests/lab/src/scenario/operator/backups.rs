@@ -121,6 +121,8 @@ pub(crate) fn restore_twice(lab: &Lab) -> Verdict {
     assert_orders(lab, &lab.nodes(), 2)?;
 
     lab.wait_for_sync(Rule::Any(1), &lab.nodes())?;
+    // It may be back before there is a primary. With an archive it then keeps to its timeline until there is one.
+    lab.expect_restart(&here);
     lab.power_off(&here)?;
     let next = lab.wait_for_another_primary(&here)?;
     lab.wait_for_full_strength()?;
