@@ -97,8 +97,7 @@ fn interrupted_and_repeated_with_another_agent(lab: &Lab, directory: &str, faili
     let boots = lab.boots();
     take_googles_credentials(lab, &lab.nodes())?;
     let kills_its_script = "crm_node() { kill -KILL $$; }; export -f crm_node";
-    let typed = format!("{kills_its_script}\n{directory}\n{failing}\ntest $? = 137");
-    lab.run("srv1", &["bash", "-c", &typed])?;
+    says(lab, "srv1", &format!("{kills_its_script}\n{directory}\n{failing}\nexit $?"), 137, &[])?;
 
     add_address(lab, directory, other)?;
 
