@@ -117,7 +117,8 @@ fn a_primary_that_cannot_fetch_the_files_says_so_until_they_are_copied_by_hand()
     let to = new.data.join("pg_wal/unarchived");
     fs::create_dir(to.with_extension("new")).unwrap();
     own(&to.with_extension("new"));
-    for name in &segments {
+    // The old primary may already have removed those that the new one had too, and has archived.
+    for name in &archive.lacks(&segments) {
         fs::copy(old.data.join("pg_wal/unarchived").join(name), to.with_extension("new").join(name)).unwrap();
         own(&to.with_extension("new").join(name));
     }
