@@ -219,7 +219,7 @@ man:
 SITE_TOOLS = $(TARGET)/site-tools
 SITE_LIBRARIES = $(TARGET)/site-libraries
 .PHONY: site site-search
-site: $(SITE_TOOLS)/installed $(SITE_LIBRARIES)/package-lock.json
+site: $(SITE_TOOLS)/installed $(SITE_LIBRARIES)/installed
 	rm -rf $(TARGET)/site
 	$(SITE_TOOLS)/bin/python packaging/site/build $(TARGET)/site $(SITE_LIBRARIES)/node_modules
 	$(SITE_TOOLS)/bin/python packaging/site/check-links $(TARGET)/site
@@ -235,11 +235,11 @@ $(SITE_TOOLS)/installed: packaging/site/requirements.txt
 	@touch $@
 
 # npm only fetches them; they run in the browser.
-.DELETE_ON_ERROR:
-$(SITE_LIBRARIES)/package-lock.json: packaging/site/package.json packaging/site/package-lock.json
+$(SITE_LIBRARIES)/installed: packaging/site/package.json packaging/site/package-lock.json
 	@command -v npm >/dev/null || { $(APT_INSTALL) npm; }
 	$(INSTALL) -D -m 0644 -t $(@D) $^
 	npm ci --prefix $(@D) --ignore-scripts --no-audit --no-fund
+	@touch $@
 
 lab: lab-ready
 	$(LAB) up --install $(DEB) $(LAB_OPTIONS)
