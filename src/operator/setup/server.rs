@@ -21,7 +21,7 @@ use crate::instance::{Instance, unit};
 use crate::operator::error::{Error, refused};
 use crate::operator::options::absolute;
 use crate::policy::overview::definition::Pairs;
-use crate::policy::setup::configuration::{has_secrets, without_lines};
+use crate::policy::setup::configuration::{may_add_secrets, without_lines};
 use crate::sys::{Deadline, Owner, Program, read_text};
 use crate::types::Conninfo;
 
@@ -263,7 +263,7 @@ impl Server {
         let most = match path {
             _ if is_private => 0o600,
             // Debian's `psql` reads it, whoever runs that.
-            _ if path == self.paths.config && !has_secrets(&after) => 0o644,
+            _ if path == self.paths.config && !may_add_secrets(&before, &after) => 0o644,
             _ => 0o640,
         };
         let is_as_wanted = |mode: u32| after == before && (!is_private || mode & 0o077 == 0);

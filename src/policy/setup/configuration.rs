@@ -1,5 +1,7 @@
 //! What a server's configuration needs for the cluster. A value of the administrator's that serves is left alone.
 
+use std::collections::HashSet;
+
 use crate::policy::clients::listening;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::report::secrets::{is_command, is_secret};
@@ -105,28 +107,28 @@ pub fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Result<Co
     .parse()
 }
 
-/// Whether a line of a configuration file may hold a password or a key. A command takes them in any form, and so may
-/// the setting of an unknown extension. A setting that is commented out counts too.
-pub fn has_secrets(file: &[u8]) -> bool {
-    const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
-    let text = String::from_utf8_lossy(file).to_lowercase();
-    let settings = text.lines().filter_map(without_comment_sign).filter(|line| !line.starts_with("log_line_"));
-    let is_suspect = |value: &str| SIGNS.iter().any(|sign| value.contains(sign)) || passes_secret(value);
-    let takes_anything = |name: &str| {
-        let is_known = ["pg_stat_statements.", "auto_explain.", "pgbaton."].iter().any(|it| name.starts_with(it));
-        is_command(name) || (name.contains('.') && !is_known)
-    };
-    settings.filter_map(|line| line.split_once('\'')).any(|(name, value)| {
-        is_suspect(value) || (takes_anything(name.trim_matches([' ', '\t', '='])) && !value.starts_with('\''))
+/// Whether a change of a configuration file may add a password or a key. A comment takes them in any form, and so do a
+/// command and the setting of an unknown extension.
+pub fn may_add_secrets(before: &[u8], after: &[u8]) -> bool {
+    let [before, after] = [before, after].map(|file| String::from_utf8_lossy(file).to_lowercase());
+    let known: HashSet<_> = before.lines().map(str::trim).collect();
+    after.lines().filter(|line| !known.contains(line.trim())).any(|line| {
+        let (setting, comment) = line.split_once('#').unwrap_or((line, ""));
+        !before.contains(comment.trim()) || may_be_secret(setting.trim())
     })
 }
 
-/// `None` for a comment that is prose.
-fn without_comment_sign(line: &str) -> Option<&str> {
-    let Some(comment) = line.trim_start().strip_prefix('#') else { return Some(line) };
-    let setting = comment.trim_start_matches(['#', ' ', '\t']);
-    let (name, _) = setting.split_once('=')?;
-    name.trim_end().chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.')).then_some(setting)
+fn may_be_secret(setting: &str) -> bool {
+    const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
+    const BETWEEN: [char; 3] = [' ', '\t', '='];
+    let Some((name, value)) = setting.split_once(BETWEEN) else { return false };
+    let value = value.trim_start_matches(BETWEEN);
+    if value == "''" || name == "log_line_prefix" {
+        return false;
+    }
+    let is_known = ["pg_stat_statements.", "auto_explain.", "pgbaton."].iter().any(|it| name.starts_with(it));
+    let takes_anything = is_command(name) || (name.contains('.') && !is_known);
+    takes_anything || SIGNS.iter().any(|sign| value.contains(sign)) || passes_secret(value.trim_matches('\''))
 }
 
 /// Whether a command has an option or a variable with the name of a secret. A path with such a word is none.
@@ -211,19 +213,31 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_looked_for_in_values() {
-        assert!(has_secrets(b"port = 5432\narchive_command = 'AWS_SECRET_ACCESS_KEY=x wal-g wal-push %p'"));
-        assert!(has_secrets(b"archive_command = 'pgbackrest --repo1-cipher-pass=x archive-push %p'"));
-        assert!(has_secrets(b"archive_command = 'put --credentials x %p'"));
-        assert!(!has_secrets(b"ssl_key_file = '/etc/server-key.pem'\nprimary_conninfo = 'host=a passfile=/a/.pgpass'"));
-        assert!(has_secrets(b"primary_conninfo = 'postgres://r:x@a'"));
-        assert!(has_secrets(b"archive_command = 'curl -u a:b -T %p host'") && has_secrets(b"shop.licence='x'"));
-        assert!(!has_secrets(b"archive_command = ''\npg_stat_statements.track = 'all'"));
-        assert!(has_secrets(b"#primary_conninfo = 'password=x'") && has_secrets(b" # # archive_command='put x'"));
-        assert!(!has_secrets(b"#archive_command = ''  # e.g. 'cp'\n# e.g. 'test ! -f x'\n#log_line_prefix = '%u@%d'"));
-        assert!(!has_secrets(
-            b"# no 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
-        ));
+    fn secrets_are_looked_for_in_what_the_package_has_not_written() {
+        let packaged = "# no 'password'\n#archive_command = ''\t# e.g. 'cp'\n#work_mem = 4MB\t# min 64kB\n";
+        let adds_secret = |lines: &str| may_add_secrets(packaged.as_bytes(), format!("{packaged}{lines}").as_bytes());
+        for private in [
+            "port = 5432\narchive_command = 'AWS_SECRET_ACCESS_KEY=x wal-g wal-push %p'",
+            "archive_command = 'curl -u a:b -T %p host'",
+            "primary_conninfo = 'postgres://r:x@a'",
+            "primary_conninfo 'password=x'",
+            "shop.licence='x'",
+            "shop.licence = x",
+            "#primary_conninfo = 'password=x'",
+            "# the replicator logs in with hunter2",
+            "port = 5432 # hunter2",
+        ] {
+            assert!(adds_secret(private), "{private}");
+        }
+        for public in [
+            "",
+            "ssl_key_file = '/etc/server-key.pem'\nprimary_conninfo = 'host=a passfile=/a/.pgpass'",
+            "archive_command = ''\npg_stat_statements.track = 'all'",
+            "password_encryption = 'md5'\nlog_line_prefix = '%u@%d'",
+            "work_mem = 1GB   # min 64kB\r\n",
+        ] {
+            assert!(!adds_secret(public), "{public}");
+        }
     }
 
     #[test]
