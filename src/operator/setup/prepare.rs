@@ -146,10 +146,12 @@ fn unapplied(
     if !arguments.tls.is_installed(instance, &owner, port) {
         return Ok(Some("another certificate; pgbaton-tls(7) tells how to renew it"));
     }
-    if !arguments.tls.plain_text && settings::read_one(instance, "ssl", soon()).as_deref() == Some("off") {
+    let values = settings::read(instance, &["ssl", "hba_file"], soon()).map_err(refused)?;
+    if !arguments.tls.plain_text && values.get("ssl").is_some_and(|ssl| ssl == "off") {
         return Ok(Some("TLS turned off; pgbaton-tls(7) tells how to turn it on, or give --plain-text"));
     }
-    let (_, rules) = settings::hba_file(instance, soon()).unwrap_or_default();
+    let Some(hba) = values.get("hba_file").filter(|_| !arguments.network.is_empty()) else { return Ok(None) };
+    let rules = text(Path::new(hba))?;
     let is_admitted = |network: &String| rules.split_whitespace().any(|word| word == network);
     Ok((!arguments.network.iter().all(is_admitted)).then_some("other networks; add a rule with pgbaton hba add"))
 }
