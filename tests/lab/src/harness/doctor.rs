@@ -12,6 +12,10 @@ use crate::wait::{self, Seen};
 /// On a busy machine the usual bound would leave checks undone.
 pub(crate) const DOCTOR: &str = "doctor --timeout 60";
 
+/// `durations` judges the machine's speed, and the labs share its processors: when two clusters start at once, the first
+/// monitor of a primary can take half of its timeout. `doctor_cures_the_cluster` gives that check a duration of its own.
+pub(crate) const STRICT_DOCTOR: &str = "doctor --timeout 60 --strict --ignore durations";
+
 const LIMIT: Duration = Duration::from_secs(90);
 
 /// Questions are answered with yes.

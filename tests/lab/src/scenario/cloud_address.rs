@@ -11,7 +11,7 @@ use super::setup::{examples, says};
 use crate::cluster::node_shell::replace_on;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
-use crate::harness::doctor::DOCTOR;
+use crate::harness::doctor::{DOCTOR, STRICT_DOCTOR};
 use crate::harness::lab::is_reachable;
 use crate::harness::operator::assert_says;
 use crate::harness::pgbouncer::Pgbouncer;
@@ -118,7 +118,7 @@ fn add_address(lab: &Lab, directory: &str, example: &str) -> Verdict {
         says(lab, "srv1", &format!("! cibadmin --query --xpath \"{path}\""), 0, &[])?;
     }
     // How long actions take depends on the machine.
-    let strict = format!("pgbaton {DOCTOR} --strict --ignore durations");
+    let strict = format!("pgbaton {STRICT_DOCTOR}");
     wait::until_true("a content doctor", LIMIT, || lab.expect("srv2", &strict, &[0]).map(|_| true))?;
 
     lab.run("srv1", &["cibadmin", "--delete-all", "--force", "--xpath", "//rsc_order[@then='pgsql-address']"])?;

@@ -6,7 +6,7 @@ use super::Verdict;
 use super::readme_from_bare_machines::{let_the_client_in, set_up, type_in};
 use super::setup::{CREATE, FENCE, SSH, everywhere, examples, install_packages, only, says};
 use crate::harness::Lab;
-use crate::harness::doctor::DOCTOR;
+use crate::harness::doctor::STRICT_DOCTOR;
 use crate::wait;
 
 const SECOND_NETWORK: &str = r#"ip address add 198.51.100.$(getent hosts $HOSTNAME | cut -d' ' -f1 | cut -d. -f4)/24 dev eth0
@@ -45,7 +45,7 @@ fn create_and_add(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
     lab.wait_for_findings("srv2", &["is a mount point"])?;
     for node in lab.nodes() {
-        says(lab, &node, &format!("pgbaton {DOCTOR} --strict --ignore durations --ignore rejoin"), 0, &[])?;
+        says(lab, &node, &format!("pgbaton {STRICT_DOCTOR} --ignore rejoin"), 0, &[])?;
         lab.wait_for_grade(&node, &["links"], "ok")?;
     }
     let_the_client_in(lab)?;

@@ -11,7 +11,7 @@ use super::Verdict;
 use crate::cluster::created;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
-use crate::harness::doctor::DOCTOR;
+use crate::harness::doctor::STRICT_DOCTOR;
 use crate::harness::operator::assert_says;
 use crate::plan::VIP;
 use crate::{package, paths, transcripts};
@@ -185,7 +185,7 @@ fn ask_the_doctor(lab: &Lab) -> Result<()> {
     // The client's rule was added by hand, which each node reports only at its next monitor.
     lab.wait_for_grade("srv1", &["hba"], "ok")?;
     for node in NODES {
-        lab.expect(node, &format!("pgbaton {DOCTOR} --strict --ignore durations"), &[0])?;
+        lab.expect(node, &format!("pgbaton {STRICT_DOCTOR}"), &[0])?;
     }
     if !super::setup::is_virtual(lab)? {
         return Ok(());

@@ -9,7 +9,7 @@ use super::readme_from_bare_machines::{
 use crate::cluster::build;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
-use crate::harness::doctor::DOCTOR;
+use crate::harness::doctor::STRICT_DOCTOR;
 use crate::harness::operator::assert_says;
 use crate::harness::sync::Rule;
 use crate::node::disk;
@@ -97,7 +97,7 @@ pub(super) fn assert_is_well(lab: &Lab) -> Verdict {
     let slots = "select count(*), count(*) filter (where active) from pg_replication_slots";
     wait::until_true("slots in use", LIMIT, || Ok(lab.sql(&primary, slots)? == format!("{count}|{}", count - 1)))?;
     // How long actions take depends on the machine.
-    let doctor = format!("pgbaton {DOCTOR} --strict --ignore durations");
+    let doctor = format!("pgbaton {STRICT_DOCTOR}");
     lab.nodes().iter().try_for_each(|node| lab.expect(node, &doctor, &[0]).map(drop))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::error::unexpected;
 use crate::harness::Lab;
-use crate::harness::doctor::DOCTOR;
+use crate::harness::doctor::{DOCTOR, STRICT_DOCTOR};
 use crate::harness::operator::assert_says;
 use crate::scenario::Verdict;
 
@@ -10,8 +10,8 @@ use crate::scenario::Verdict;
 pub(crate) fn doctor_accepts_the_example(lab: &Lab) -> Verdict {
     lab.assert_doctor_is_content()?;
     let node = &lab.a_standby()?;
-    assert_says(&lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[1])?, &["warn slot-bound"])?;
-    lab.expect(node, &format!("pgbaton {DOCTOR} --strict --ignore slot-bound"), &[0]).map(drop)
+    assert_says(&lab.expect(node, &format!("pgbaton {STRICT_DOCTOR}"), &[1])?, &["warn slot-bound"])?;
+    lab.expect(node, &format!("pgbaton {STRICT_DOCTOR} --ignore slot-bound"), &[0]).map(drop)
 }
 
 pub(crate) fn doctor_accepts_what_create_makes(lab: &Lab) -> Verdict {
@@ -20,7 +20,7 @@ pub(crate) fn doctor_accepts_what_create_makes(lab: &Lab) -> Verdict {
     let passed = ["instance", "replication", "self-replication", "rewind-rights", "timeouts", "reload-timeout"];
     lab.wait_for_grade(node, &passed, "ok")?;
     obstacles(lab, node)?;
-    lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[0])?;
+    lab.expect(node, &format!("pgbaton {STRICT_DOCTOR}"), &[0])?;
     assert_says(&lab.expect(node, "pgbaton doctor --ignore nonsense", &[64])?, &["no check 'nonsense'"])?;
 
     let watched = lab.expect(node, &format!("{} {DOCTOR}", lab.as_haclient(node)?), &[0])?;
@@ -79,7 +79,7 @@ pub(crate) fn doctor_in_a_failing_cluster(lab: &Lab) -> Verdict {
 /// The cures stay, so no other scenario can use this cluster.
 pub(crate) fn doctor_cures_the_cluster(lab: &Lab) -> Verdict {
     let (node, standby) = (&lab.primary()?, &lab.a_standby()?);
-    lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[0])?;
+    lab.expect(node, &format!("pgbaton {STRICT_DOCTOR}"), &[0])?;
     on_a_copy(lab, node)?;
     pacemaker(lab, node, standby)?;
     fence_device(lab, node, standby)?;
