@@ -40,6 +40,7 @@ pub(super) fn primary_wakes_its_own_clients(lab: &Lab) -> Verdict {
     client.let_connections_age();
     switch_over(lab)?;
     client.assert_none_hangs()?;
+    client.forget();
     client.let_connections_age();
     let primary = &lab.primary()?;
     let retries = |count: &str| lab.run(primary, &["sysctl", &format!("net.ipv4.tcp_orphan_retries={count}")]);
