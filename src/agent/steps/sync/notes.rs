@@ -60,6 +60,10 @@ impl SyncNotes {
         if matches!(event, Event::ParametersChanged { .. }) {
             self.memory.warning.checked = None;
         }
+        // The next monitor then asks Pacemaker where instances run, which may now be on a remote node.
+        if event == Event::Completed(Operation::Start) {
+            self.memory.known = None;
+        }
     }
 }
 

@@ -65,8 +65,10 @@ impl Run {
     fn plan(&mut self, known: &Known, running: Option<&Nodes>) -> Plan {
         let (now, named) = (ms_since_boot(), self.look.setting().unwrap_or(StandbyNames::NONE).names);
         self.look.awaits_replay = self.memory.warning.commit.1 == "remote_apply";
-        // A remote node is not among the known ones.
-        let others = known.nodes.iter().chain(&named).chain(running.into_iter().flatten());
+        // A remote node is not among the known ones. It stays in view until Pacemaker is asked again, or a standby that
+        // streams only after a rewind would never be named.
+        let last_running = running.cloned().unwrap_or_else(|| self.memory.tracks.keys().cloned().collect());
+        let others = known.nodes.iter().chain(&named).chain(&last_running);
         if let Some(cancelled) = self.memory.observe(&self.look, others.filter(|node| **node != self.own), now) {
             log::warn!(target: NEWS, "{cancelled}: visible, and on {} alone until a standby has them", self.own);
         }
