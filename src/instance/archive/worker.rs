@@ -207,7 +207,7 @@ impl Worker<'_> {
         let name = self.name(file);
         match commands::look_up_placeholder(self.instance, &name, &self.wal.pg_wal.join(ASIDE).join(&name))? {
             Some(InArchive::Present) => {
-                log::info!("skipping the placeholder {name}: the archive has a file of that name");
+                log::debug!("skipping the placeholder {name}: the archive has a file of that name");
                 return self.forget(file);
             }
             Some(InArchive::Unknown) => return self.postpone(file, Kept::Unverified),
