@@ -31,6 +31,9 @@ pub(super) fn remote_node(lab: &Lab) -> Verdict {
 
     lab.expect_failures_of(REMOTE, "monitor");
     lab.expect_failures_of(REMOTE, "start");
+    // When the connection drops, Pacemaker itself fails the monitors that were to run behind it.
+    lab.expect_failure("monitor", REMOTE);
+    lab.expect_failures_of("pgsql-vip", "monitor");
     lab.stays_off_after_fencing(REMOTE)?;
     lab.power_off(REMOTE)?;
     lab.wait_for_another_primary(REMOTE)?;
