@@ -57,7 +57,7 @@ pub(super) const ALWAYS: Duration = Duration::ZERO;
 pub(super) enum Rank {
     /// A delay could cost commits. The duties before it must leave it this percentage of the time that all have.
     Safety(u32),
-    /// It is left to the next monitor if all the remaining time is reserved.
+    /// It is left to the next monitor if all the remaining time is reserved, or if none remains and it only logs.
     Other,
 }
 
@@ -113,6 +113,19 @@ impl Duty {
     /// A guard that runs out of time refuses, and the duties that it has left time to would not run.
     fn is_guard(&self) -> bool {
         matches!(self, Duty::Primary(.., Work::Guards(_)))
+    }
+
+    fn only_logs(&self) -> bool {
+        match self {
+            Duty::Primary(.., work) | Duty::Standby(.., work) | Duty::AtStandbySite(.., work) => {
+                matches!(work, Work::Logs(_))
+            }
+            Duty::PrimaryWithoutLogin(.., work)
+            | Duty::StandbyWithoutLogin(.., work)
+            | Duty::AnyPrimary(.., work)
+            | Duty::AnyStandby(.., work)
+            | Duty::Any(.., work) => matches!(work, Work::Logs(_)),
+        }
     }
 
     fn rank(&self) -> Rank {
@@ -189,7 +202,8 @@ pub(super) fn perform(cx: &mut Context, duties: &[Duty], server: &Server) -> Res
         let reserved = time * reserved_percent(&duties[index + 1..], server.kind) / 100;
         let available = deadline.remaining().saturating_sub(reserved);
         // A query that is given no time would leave the session unusable for the duties that the time is reserved for.
-        if available.is_zero() && !reserved.is_zero() && duty.rank() == Rank::Other {
+        // And on a busy machine, starting programs only to kill them would take the monitor past its timeout.
+        if available.is_zero() && duty.rank() == Rank::Other && (!reserved.is_zero() || duty.only_logs()) {
             continue;
         }
         // Every wait of a duty derives its limit from the context, so none can outlast this one.
@@ -252,6 +266,12 @@ mod tests {
             Any(ALWAYS, Other, Reports(|it| add(it, "last"))),
         ];
         assert_eq!(performed(Duration::from_secs(20), &duties).unwrap(), "safety:true last ");
+    }
+
+    #[test]
+    fn once_the_time_is_up_only_what_may_change_the_result_is_done() {
+        let duties = [Any(ALWAYS, Other, Logs(|_| unreachable!())), Any(ALWAYS, Other, Reports(|it| add(it, "last")))];
+        assert_eq!(performed(Duration::ZERO, &duties).unwrap(), "last ");
     }
 
     #[test]
