@@ -130,7 +130,7 @@ fn unblock_recovery(
     }
     // Without a primary no node's WAL grows, so the votes are read only once.
     let stand_ins = stand_ins.get_or_insert_with(|| confirmation::stand_ins_by_votes(cx));
-    promotion::yield_if_stuck(cx, startup, stand_ins, waits_for)?;
+    promotion::yield_if_stuck(cx, startup.idle_for(), stand_ins, waits_for)?;
     Ok(Recovery::GoesOn)
 }
 

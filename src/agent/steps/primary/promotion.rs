@@ -17,7 +17,7 @@ use crate::instance::archive;
 use crate::instance::files::{data_directory, volume};
 use crate::instance::process::{processes, progress};
 use crate::instance::server::{loaded, replay, standbys};
-use crate::instance::{Sending, Session, Watch};
+use crate::instance::{Sending, Session};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{CLIENTS_FIRST, Followers, Prospect, Step, next, prospect, waits_for_receiver};
 use crate::policy::lifecycle::raised::Lower;
@@ -225,8 +225,7 @@ fn note_that_it_hangs(cx: &Context) {
 
 /// Fails if the server makes no progress, and either another node has as much WAL or a restart would help. Such a
 /// candidate is no better than a lost one. In the first case the scores are changed in favour of the other node.
-pub fn yield_if_stuck(cx: &Context, watch: &mut Watch, stand_ins: &[NodeName], waits_for: &str) -> Result<(), Failure> {
-    let idle = watch.idle_for();
+pub fn yield_if_stuck(cx: &Context, idle: Duration, stand_ins: &[NodeName], waits_for: &str) -> Result<(), Failure> {
     // This runs every few milliseconds of every promotion, so the processes are examined only after a stall.
     let suspended = if idle < STALLED { None } else { progress::suspended_follower(cx.instance()) };
     let verdict = prospect(idle, stand_ins, suspended.is_some());
@@ -314,8 +313,10 @@ fn unblock_until_promoted(
         if runs_command_itself && requested_at.elapsed() >= HELD_UP && overrides::waits_for_archive(cx) {
             return Ok(Promotion::RestartFirst(Obstacle::UncheckedArchive));
         }
-        // Without a name server every standby is held up alike, so yielding to another would not help.
-        if is_held_by_receiver(cx, watch.idle_for()) {
+        // One reading for both verdicts, which fall due at the same moment. Without a name server every standby is held
+        // up alike, so yielding to another would not help.
+        let idle = watch.idle_for();
+        if is_held_by_receiver(cx, idle) {
             log::warn!(
                 "the server was asked to promote but waits for its WAL receiver, which does not exit: it may be \
                  resolving the host in primary_conninfo while no name server answers; restarting the server without \
@@ -323,7 +324,7 @@ fn unblock_until_promoted(
             );
             return Ok(Promotion::RestartFirst(Obstacle::ReceiverHangs));
         }
-        yield_if_stuck(cx, &mut watch, stand_ins, WAITS_FOR)?;
+        yield_if_stuck(cx, idle, stand_ins, WAITS_FOR)?;
 
         let has_time = pace.step(cx.deadline());
         if !has_time {
