@@ -218,6 +218,9 @@ mod tests {
         let adds_secret = |lines: &str| may_add_secrets(packaged.as_bytes(), format!("{packaged}{lines}").as_bytes());
         for private in [
             "port = 5432\narchive_command = 'AWS_SECRET_ACCESS_KEY=x wal-g wal-push %p'",
+            "archive_command = 'pgbackrest --repo1-cipher-pass=x archive-push %p'",
+            "archive_command = 'put --credentials x %p'",
+            " # # archive_command='put x'",
             "archive_command = 'curl -u a:b -T %p host'",
             "primary_conninfo = 'postgres://r:x@a'",
             "primary_conninfo 'password=x'",
@@ -233,7 +236,7 @@ mod tests {
             "",
             "ssl_key_file = '/etc/server-key.pem'\nprimary_conninfo = 'host=a passfile=/a/.pgpass'",
             "archive_command = ''\npg_stat_statements.track = 'all'",
-            "password_encryption = 'md5'\nlog_line_prefix = '%u@%d'",
+            "password_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'",
             "work_mem = 1GB   # min 64kB\r\n",
         ] {
             assert!(!adds_secret(public), "{public}");
