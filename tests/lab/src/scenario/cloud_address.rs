@@ -117,7 +117,6 @@ fn add_address(lab: &Lab, directory: &str, example: &str) -> Verdict {
         let path = format!("//group[@id='pgsql-address']/primitive[not(meta_attributes/nvpair[@name='{name}'])]");
         says(lab, "srv1", &format!("! cibadmin --query --xpath \"{path}\""), 0, &[])?;
     }
-    // How long actions take depends on the machine.
     let strict = format!("pgbaton {STRICT_DOCTOR}");
     wait::until_true("a content doctor", LIMIT, || lab.expect("srv2", &strict, &[0]).map(|_| true))?;
 

@@ -96,7 +96,6 @@ pub(super) fn assert_is_well(lab: &Lab) -> Verdict {
     let (primary, count) = (lab.primary()?, lab.nodes().len());
     let slots = "select count(*), count(*) filter (where active) from pg_replication_slots";
     wait::until_true("slots in use", LIMIT, || Ok(lab.sql(&primary, slots)? == format!("{count}|{}", count - 1)))?;
-    // How long actions take depends on the machine.
     let doctor = format!("pgbaton {STRICT_DOCTOR}");
     lab.nodes().iter().try_for_each(|node| lab.expect(node, &doctor, &[0]).map(drop))
 }
