@@ -9,7 +9,7 @@ use super::steps::election::conclusion::{self, Conclusion};
 use super::steps::election::{lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
 use super::steps::server::deferred_start;
-use super::steps::{archive, follow, remedy, site, sync};
+use super::steps::{archive, follow, remedy, site, slots, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::progress;
 use crate::instance::reconnection;
@@ -33,7 +33,7 @@ pub fn run(cx: &Context) -> Outcome {
         (Moment::Post, Operation::Demote) => {}
         (Moment::Pre, Operation::Stop) => before_stop(cx),
         (Moment::Post, Operation::Stop) => sync::upkeep::on_notification(cx, Occasion::Notification),
-        (Moment::Pre, Operation::Start) => {}
+        (Moment::Pre, Operation::Start) => before_start(cx),
         (Moment::Post, Operation::Start) => after_start(cx),
         (Moment::Pre, Operation::Promote) => before_promotion(cx),
         (Moment::Post, Operation::Promote) => after_promotion(cx),
@@ -72,6 +72,13 @@ fn before_stop(cx: &Context) {
     } else {
         // A primary stops waiting for the standbys that are about to go.
         sync::upkeep::on_notification(cx, Occasion::BeforeStop);
+    }
+}
+
+fn before_start(cx: &Context) {
+    // A standby is spared the connection, because clients wait for this while a crashed primary is restarted.
+    if !signal_file::has_standby_signal(cx.instance()) {
+        slots::senders::end_those_of_starting_nodes(cx);
     }
 }
 

@@ -5,9 +5,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use nix::sys::signal::Signal;
+
 use crate::support::agent::Answer;
 use crate::support::cluster::Cluster;
 use crate::support::node::Node;
+use crate::support::processes::{await_titled, signal};
 use crate::support::trace::executed_by;
 use crate::support::transition::Promotion;
 use crate::support::volume::SmallVolume;
@@ -648,4 +651,37 @@ fn a_slot_that_the_server_found_idle_comes_back_only_with_its_node() {
         monitor(&primary, "yes");
         primary.sql(ACTIVE) == "pgbaton_srv2 pgbaton_srv3"
     });
+}
+
+#[test]
+fn a_node_that_is_started_again_finds_its_slot_free() {
+    let cluster = Cluster::new();
+    let primary = cluster.node("srv1");
+    primary.configure("listen_addresses = '127.0.8.1'");
+    primary.write(
+        "pg_hba.conf",
+        "local all all trust\nlocal replication all trust\nhost replication all 127.0.0.0/8 trust\n",
+    );
+    primary.run_as_primary();
+    let port = primary.sql("show port");
+    let standbys = ["srv2", "srv3"].map(|name| {
+        let standby = cluster.backup_of(&primary, name);
+        primary.sql(&format!("select pg_create_physical_replication_slot('pgbaton_{name}')"));
+        let conninfo = format!("host=127.0.8.1 port={port} user=postgres");
+        standby.configure(&format!("primary_conninfo = '{conninfo}'\nprimary_slot_name = 'pgbaton_{name}'"));
+        standby.run_as_standby();
+        standby
+    });
+    wait_until("the slots are in use", || primary.sql(ACTIVE) == "pgbaton_srv2 pgbaton_srv3");
+    let holder = "select active_pid from pg_replication_slots where slot_name = 'pgbaton_srv3'";
+    let bystander = primary.sql(holder);
+    // A suspended receiver stands in for the connection of a node that has lost its power.
+    let receiver = await_titled(&standbys[0].data, "postgres: walreceiver");
+    signal(receiver, Signal::SIGSTOP);
+
+    let call = primary.call("notify").meta("notify_type", "pre").meta("notify_operation", "start");
+    call.meta("notify_start_uname", "srv2").run().expect_code(0);
+    assert_eq!(primary.sql(ACTIVE), "pgbaton_srv3");
+    assert_eq!(primary.sql(holder), bystander);
+    signal(receiver, Signal::SIGCONT);
 }

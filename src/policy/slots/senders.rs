@@ -7,6 +7,7 @@
 //! |---|---|
 //! | came to an address that this node no longer has | dead |
 //! | has had a packet sent [`RETRANSMISSIONS`] times in vain | dead; if its standby lives, it connects anew |
+//! | came from a node whose server Pacemaker is about to start | dead |
 //! | anything else, or unknown | left alone: a slow or suspended standby still acknowledges packets |
 
 use core::net::{IpAddr, SocketAddr};
@@ -31,6 +32,8 @@ pub enum Death {
     AddressLeft(IpAddr),
     #[error("{0} acknowledges no packets")]
     Unacknowledged(IpAddr),
+    #[error("its standby is about to be started again")]
+    StandbyStopped,
 }
 
 /// `has_address` is whether this node has the connection's local address, if that is known.

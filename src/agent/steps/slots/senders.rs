@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use crate::agent::context::Context;
 use crate::instance::process::{connections, processes, procfs};
+use crate::instance::server::connect;
 use crate::instance::server::slots::{self, SlotSender};
 use crate::instance::{Session, address};
 use crate::policy::slots::senders::{Death, death};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
+use crate::types::SlotName;
 
 /// How long a terminated sender may take to exit.
 const EXITING: Duration = Duration::from_millis(500);
@@ -16,19 +18,28 @@ const EXITING: Duration = Duration::from_millis(500);
 /// For a standby. If a demoted primary had to run before its virtual address had left, standbys connected to it. Their
 /// senders have nothing left to send, and each keeps a core busy once the timeline has ended (seen with 15).
 pub fn end_all_dead(cx: &Context, session: &Session) {
-    end_dead_among(cx, session, |_| true);
+    end_dead(cx, session, examine);
 }
 
 /// For the primary's monitor, which spares itself the kernel's list while the standbys reply.
 pub(super) fn end_unanswered_dead(cx: &Context, session: &Session) {
-    end_dead_among(cx, session, |sender| sender.is_unanswered);
+    end_dead(cx, session, |sender| if sender.is_unanswered { examine(sender) } else { None });
 }
 
-fn end_dead_among(cx: &Context, session: &Session, is_suspect: fn(&SlotSender) -> bool) {
+/// For the primary, before other nodes start. While it is idle it sends nothing that a rebooted node could reset, so
+/// the kernel does not know that the connection is dead.
+pub fn end_those_of_starting_nodes(cx: &Context) {
+    let starting: Vec<_> = cx.request.notification.start.iter().map(SlotName::of).collect();
+    if let Ok(session) = connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK)) {
+        end_dead(cx, &session, |sender| starting.contains(&sender.slot).then_some(Death::StandbyStopped));
+    }
+}
+
+fn end_dead(cx: &Context, session: &Session, cause_of_death: impl Fn(&SlotSender) -> Option<Death>) {
     let deadline = cx.deadline().at_most(ONE_LOOK);
     let mut dead = Vec::new();
-    for sender in slots::senders(session, deadline).unwrap_or_default().into_iter().filter(is_suspect) {
-        if let Some(why) = examine(&sender) {
+    for sender in slots::senders(session, deadline).unwrap_or_default() {
+        if let Some(why) = cause_of_death(&sender) {
             log::info!("terminating the WAL sender that holds the slot {}, process {}: {why}", sender.slot, sender.pid);
             dead.push(sender.pid);
         }
