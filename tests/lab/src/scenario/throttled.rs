@@ -27,7 +27,8 @@ pub(super) fn slow_recovery(lab: &Lab) -> Verdict {
     let segment = lab.current_segment(primary)?;
     let slowly = format!("while test %f = {segment} -a -e {BRAKE}; do sleep 0.2; done; false");
     lab.run(ahead, &["touch", BRAKE])?;
-    lab.configure(ahead, &format!("restore_command = '{slowly}'"))?;
+    // Reading ahead, the recovery would wait for that segment before it has become consistent.
+    lab.configure(ahead, &format!("restore_command = '{slowly}'\nrecovery_prefetch = off"))?;
     (0..SEGMENTS).try_for_each(|_| next_segment().map(drop))?;
     lab.stop_receiving(behind)?;
     lab.sql(primary, "create table lab.last as select 1")?;
