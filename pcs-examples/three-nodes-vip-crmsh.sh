@@ -89,9 +89,9 @@ colocation pgsql-vip_with_primary inf: pgsql-vip:Started pgsql-clone:Promoted
 order promote_then_vip Mandatory: pgsql-clone:promote pgsql-vip:start symmetrical=false
 order demote_then_no_vip Optional: pgsql-clone:demote pgsql-vip:stop symmetrical=false
 # Without quorum everything stops: a part of the cluster that is not the larger one must not write.
-property stonith-enabled=true no-quorum-policy=stop start-failure-is-fatal=false fence-reaction=${FENCE_REACTION:-panic}
-# Neither a lost DC nor a busy machine delays a failover. See pgbaton-setup(7).
-property transition-delay=50ms load-threshold=10000%
+# With the last two, neither a lost DC nor a busy machine delays a failover. See pgbaton-setup(7).
+property stonith-enabled=true no-quorum-policy=stop start-failure-is-fatal=false fence-reaction=${FENCE_REACTION:-panic} \\
+    transition-delay=50ms load-threshold=10000%
 # No resource moves back by itself. What failed, a start included, is tried again on its node; after five times the node is
 # left alone for a minute. Then the failures are forgotten: a node whose trouble is over (a full volume, for instance) comes
 # back by itself.
