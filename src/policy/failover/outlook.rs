@@ -123,10 +123,15 @@ pub fn interruption(overview: &Overview) -> Option<String> {
 
 /// Without monitors, a primary records no standby as left behind. The record of synchronous commits stays true.
 pub fn unwatched_loss(overview: &Overview) -> Option<String> {
-    let last =
-        overview.records.record.as_ref().filter(|_| overview.records.sync_record.present().is_none())?.primary.as_str();
-    (overview.status.member(last)?.presence != Presence::Online && overview.status.is_unwatched(last))
-        .then(|| format!("the last primary {last} is away, and nobody has watched whether the standbys kept up"))
+    let last = absent_unwatched_primary(overview).filter(|_| overview.records.sync_record.present().is_none())?;
+    Some(format!("the last primary {last} is away, and nobody has watched whether the standbys kept up"))
+}
+
+/// The last primary, if its node is away and a maintenance keeps Pacemaker from replacing it.
+pub fn absent_unwatched_primary(overview: &Overview) -> Option<&NodeName> {
+    let last = &overview.records.record.as_ref()?.primary;
+    let is_away = overview.status.member(last.as_str())?.presence != Presence::Online;
+    (is_away && overview.status.is_unwatched(last.as_str())).then_some(last)
 }
 
 /// Where no primary works, Pacemaker's plan is the cure.

@@ -4,7 +4,7 @@ use super::cures::{self, READ_OPERATIONS};
 use super::facts::ClusterFacts;
 use super::finding::{Checked, Finding, FindingList, Grade, only_if};
 use crate::policy::doctor::facts::get;
-use crate::policy::failover::outlook::{interruption, unwatched_loss};
+use crate::policy::failover::outlook::{absent_unwatched_primary, interruption, unwatched_loss};
 use crate::policy::overview::definition::Operation;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{Role, is_true};
@@ -102,9 +102,13 @@ fn unless_harmful<'a>(
         return finding;
     };
     let finding = findings.add(grade, format!("{cause}; finish or undo the work before you end that: {harm}"));
-    // Clients have nothing to lose then but the last commits, and no other way to a primary.
-    if unwatched_loss(&facts.overview).is_some() {
-        finding.last_resort("that node is gone for good, and its last commits may be lost", cure);
+    // Clients have no other way to a primary then, unless one was promoted by hand.
+    let overview = &facts.overview;
+    if let Some(last) = absent_unwatched_primary(overview)
+        && overview.primaries().iter().all(|primary| primary.name == *last)
+    {
+        let loss = if unwatched_loss(overview).is_some() { ", and its last commits may be lost" } else { "" };
+        finding.last_resort(format!("{last} is gone for good{loss}"), cure);
     }
     finding.see(READ_OPERATIONS);
     finding

@@ -167,6 +167,29 @@ fn no_command_is_offered_that_interrupts_a_working_primary() {
 }
 
 #[test]
+fn a_maintenance_whose_primary_is_lost_can_be_ended_as_the_last_resort() {
+    let lost: Change = |it| {
+        (it.status.in_maintenance, it.status.is_unmanaged) = (true, true);
+        it.status.members[0].presence = Presence::Unclean;
+        it.servers[0].1 = Err(Silence::NotAsked("it is lost".into()));
+        it.held_back = Some(vec![step("fence", "", "srv1")]);
+    };
+    let by_hand: Change = |it| server(it, 1).role = Role::Primary;
+    let table: &[(&[Change], Option<&str>)] = &[
+        (&[], Some("srv1 is gone for good, and its last commits may be lost")),
+        (&[two_of_three], Some("srv1 is gone for good")),
+        (&[by_hand], None),
+        (&[two_of_three, by_hand], None),
+    ];
+    for (row, (changes, expected)) in table.iter().enumerate() {
+        let found = issues(&facts(&[&[record as Change, lost], *changes].concat()));
+        let mut resorts = found.iter().filter_map(|issue| issue.finding.last_resort.as_ref());
+        let ending = resorts.find(|resort| resort.command.contains("maintenance-mode --delete"));
+        assert_eq!(ending.map(|resort| resort.condition.as_str()), *expected, "row {row}");
+    }
+}
+
+#[test]
 fn a_reason_is_shown_only_with_the_state_that_it_was_given_for() {
     for (state, given_for, is_shown) in [
         ("rewinding fails", "rewinding fails", true),
