@@ -248,6 +248,8 @@ pub(super) fn looking_without_root(lab: &Lab) -> Verdict {
     says(lab, primary, &format!("set -e\n{on_one}"), 0, &[])?;
     let alice = |line: &str| format!("cd /; runuser -u alice -- bash -e <<'END'\n{line}\nEND");
     lab.wait_until_all_is_well(standby)?;
+    // Root asks the servers. The reader depends on the agents, which publish a state at its second monitor.
+    lab.wait_until("the published state of each node", LIMIT, |state| state.words.len() == lab.nodes().len())?;
     let answers = [(0, primary.as_str()), (112, "would fence"), (0, "cold start"), (0, "LOG:")];
     for (line, (code, words)) in looks.lines().filter(|line| !line.is_empty()).zip(answers) {
         says(lab, standby, &alice(line), code, &[words])?;
