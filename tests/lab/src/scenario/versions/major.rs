@@ -243,7 +243,7 @@ pub(crate) fn in_pgdgs_layout(lab: &Lab) -> Verdict {
     fill(lab, "/var/lib/pgsql/17")?;
     lab.expect("srv1", "pcs resource disable pgsql-clone --wait=120", &[0])?;
     everywhere(lab, "cd /var/lib/pgsql && mv 17/data/pg_wal wal && ln -s /var/lib/pgsql/wal 17/data/pg_wal")?;
-    // `node prepare` has enabled them, because the database was empty.
+    // `node prepare` has enabled checksums, because the database was empty.
     everywhere(lab, "cd / && runuser -u postgres -- /usr/pgsql-17/bin/pg_checksums --disable /var/lib/pgsql/17/data")?;
     lab.expect("srv1", "pcs resource enable pgsql-clone", &[0])?;
     lab.wait_for_full_strength()?;
